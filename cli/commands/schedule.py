@@ -25,6 +25,7 @@ from cli.verb import App, Verb, noun, request_id_option, with_app, yes_option
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
+    from exchange.client.messages import Instrument
     from exchange.model.enums import AssetClass, Phase
     from exchange.schedule.document import Document
     from exchange.schedule.templates import DayTemplate, Plan
@@ -208,18 +209,20 @@ class Met(NamedTuple):
     day_ends: int
 
 
+async def _listed(client: AsyncClient) -> list[Instrument]:
+    """The instruments that may have a schedule."""
+    listed = await client.list_instruments()
+    return [row for row in listed if enum_name(row, "status") != "retired"]
+
+
 async def _judge(client: AsyncClient, loaded: Loaded, now_ns: int) -> Met:
     """Ends the command if the exchange would refuse it, or it is for nothing."""
     from exchange.model.enums import Phase
 
     symbols = [loaded.symbol]
     if not loaded.symbol:
-        symbols = [
-            row.symbol
-            for row in await client.list_instruments()
-            if loaded.is_for(enum_name(row, "asset_class"))
-            and enum_name(row, "status") != "retired"
-        ]
+        listed = await _listed(client)
+        symbols = [row.symbol for row in listed if loaded.is_for(enum_name(row, "asset_class"))]
     if not symbols:
         warn(f"NO_INSTRUMENT: {loaded.scope_name} has none that a schedule could be for")
         sys.exit(exit_codes.REFUSED)
@@ -292,9 +295,7 @@ def schedule_list(app: App, span_ns: int | None, zone: tzinfo) -> None:
     from exchange.model.enums import Phase
 
     async def read(client: AsyncClient) -> list[tuple[str, Any]]:
-        listed = await client.list_instruments()
-        symbols = [row.symbol for row in listed if enum_name(row, "status") != "retired"]
-        return await trading_states(client, symbols)
+        return await trading_states(client, [row.symbol for row in await _listed(client)])
 
     found = app.run(read)
     if span_ns is not None:

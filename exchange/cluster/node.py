@@ -37,6 +37,7 @@ from exchange.model.codec import decode_entry_head
 from exchange.model.engine_version import ENGINE_VERSION
 from exchange.node_facts import NodeFacts
 from exchange.open_data import open_data
+from exchange.sequencer.clock import monotonic_ns
 from exchange.superseded import refuse_given_up, refuse_superseded, supersede
 from replication.absent_register import AbsentRegister
 from replication.hooks import Hooks, ReplicationHalt
@@ -64,11 +65,6 @@ log = logging.getLogger("lockstep.node")
 LOG_PURPOSE = "log"
 CERTIFICATES_CHECK_S = 2.0
 OVER = {GENERATION_OLD, GIVEN_UP}
-
-
-def monotonic_ns() -> int:
-    """Time that also passes while the machine sleeps: a lease must end then too."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
 class ClusterNode:

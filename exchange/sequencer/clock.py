@@ -18,7 +18,8 @@ FOLLOW_NS: Final = 600_000_000_000
 """Another time is followed once it has lasted for so long: a wrong one is set right by then."""
 
 
-def _steady_ns() -> int:
+def monotonic_ns() -> int:
+    """A clock that nobody can set. It runs while the machine sleeps: a lease must end then too."""
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
@@ -29,13 +30,13 @@ class SystemClock:
 
     Args:
         wall_ns: the machine's clock, which may be set.
-        steady_ns: one that nobody can set; it goes on while the machine sleeps.
+        steady_ns: one that nobody can set.
     """
 
     def __init__(
         self,
         wall_ns: Callable[[], int] = time.time_ns,
-        steady_ns: Callable[[], int] = _steady_ns,
+        steady_ns: Callable[[], int] = monotonic_ns,
     ) -> None:
         self._wall_ns = wall_ns
         self._steady_ns = steady_ns
