@@ -1,1 +1,9 @@
 """The register of the cluster on Raft (pysyncobj): its journal, its messages, its own transport."""
+
+import importlib
+import socket
+
+# pysyncobj 0.3.17 replaces `socket.inet_ntop`, on every system, by one that works on Windows alone.
+_inet_ntop = socket.inet_ntop
+importlib.import_module("pysyncobj")
+socket.inet_ntop = _inet_ntop

@@ -7,6 +7,8 @@ E4 is in `test_raft_journal.py`, the random search in `test_raft_search.py`.
 from __future__ import annotations
 
 import pickle
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -342,3 +344,13 @@ def test_e9_a_divergent_tail_is_replaced_at_once(clock: Clock, length: int) -> N
         assert cluster.divergences() == []
     assert took[True] < 1.5
     assert length < 100 or took[False] > 10 * took[True], took
+
+
+@pytest.mark.parametrize(
+    ("module", "told"), [("pysyncobj", ""), ("replication.raft.core", "127.0.0.1\n")]
+)
+def test_importing_the_library_breaks_inet_ntop_and_ours_does_not(module: str, told: str) -> None:
+    """Of the whole process: psutil could list no connections in a program with a node in it."""
+    code = f"import socket, {module}; print(socket.inet_ntop(socket.AF_INET, bytes([127,0,0,1])))"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert done.stdout == told
