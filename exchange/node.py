@@ -23,6 +23,8 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
+import uvloop
+
 from exchange.address import join_address
 from exchange.cluster.arbiter_node import ArbiterNode
 from exchange.cluster.node import ClusterNode
@@ -241,7 +243,7 @@ def serve(config: NodeConfig, on_started: Callable[[AnyNode], None] | None = Non
     keep_memory()
     raise_open_files()
     try:
-        asyncio.run(_serve(config, on_started))
+        uvloop.run(_serve(config, on_started))
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
         return EXIT_REFUSED

@@ -2,7 +2,7 @@
 
     python -m tests.bench.echo_server       prints its port, serves until its input closes
 
-The same server flavour and channel settings as the gateway's: grpc.aio, raw bytes, one process.
+The same server flavour and channel settings as the gateway's: grpc.aio on uvloop, raw bytes.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import sys
 from collections.abc import AsyncIterator
 
 import grpc
+import uvloop
 
 SERVICE = "bench.Echo"
 UNARY, STREAM = f"/{SERVICE}/Unary", f"/{SERVICE}/Stream"
@@ -43,4 +44,4 @@ async def serve() -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(serve())
+    uvloop.run(serve())
