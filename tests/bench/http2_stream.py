@@ -148,7 +148,7 @@ class Http2Stream:
 
     def _take(self, new: bytes) -> None:
         raw = self._raw + new if self._raw else new
-        at, parts = 0, [self._body]
+        at, parts = 0, [self._body] if self._body else []
         while len(raw) - at >= HEAD_BYTES:
             head = int.from_bytes(raw[at : at + 4], "big")
             size, kind = head >> 8, head & 0xFF

@@ -26,6 +26,7 @@ from typing import Any, NamedTuple
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.kept_memory import keep_memory
 from tests.bench.http2_stream import Http2Stream, message_frames
 from tests.bench.served_node import MEMBERS, OrderFlow
 
@@ -140,11 +141,11 @@ class LoadStream:
         self._waiting, self._size = iter(tape), size
         self._answers, self.latencies_ns = [], []
 
-    def send(self, began_ns: int) -> None:
-        """Send the next message, if there is one; its latency counts from then."""
-        for frames in itertools.islice(self._waiting, 1):
-            self._begun.append(began_ns)
-            self.call.queue(frames)
+    def send(self, began_ns: int, count: int) -> None:
+        """Send up to so many of the next messages, in one write; their latency counts from then."""
+        if messages := list(itertools.islice(self._waiting, count)):
+            self._begun.extend([began_ns] * len(messages))
+            self.call.queue(list(itertools.chain.from_iterable(messages)))
 
     def receive(self) -> int:
         """Take what has come; how many messages are answered by it."""
@@ -182,13 +183,11 @@ class LoadLoop:
     def closed(self, window: int, messages: int) -> None:
         """Keep `window` messages in flight on each stream until so many are answered in all."""
         for stream in self._streams:
-            for _ in range(window):
-                self._send(stream, time.perf_counter_ns())
+            self._send(stream, time.perf_counter_ns(), window)
         while messages > 0:
             for stream, answered in self._answers(None):
                 messages -= answered
-                for _ in range(answered):
-                    self._send(stream, time.perf_counter_ns())
+                self._send(stream, time.perf_counter_ns(), answered)
 
     def open(self, per_s: float, messages: int) -> None:
         """Send the messages when they are due, `per_s` a second on all streams together."""
@@ -202,8 +201,8 @@ class LoadLoop:
             wait_s = min((at_ns - time.perf_counter_ns()) / NS_PER_S, 1)
             messages -= sum(answered for _, answered in self._answers(max(wait_s, 0)))
 
-    def _send(self, stream: LoadStream, began_ns: int) -> None:
-        stream.send(began_ns)
+    def _send(self, stream: LoadStream, began_ns: int, count: int = 1) -> None:
+        stream.send(began_ns, count)
         if stream.call.is_full:
             self._selector.modify(stream.call, BOTH, stream)
 
@@ -260,6 +259,7 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=1)
     parser.add_argument("--seed", type=int, default=1)
     options = vars(parser.parse_args())
+    keep_memory()
     measure(options.pop("endpoint"), Load(**options))
 
 
