@@ -59,6 +59,8 @@ GENESIS_DIGEST: Final = bytes(DIGEST_BYTES)
 ENTRY_BYTES_MAX: Final = 64 * 1024 * 1024
 """Longest log entry; bounds the memory of one append, far above any batch the node admits."""
 
+_JOINED_BYTES_MAX: Final = 4096  # copied sooner than the state of a hash is set up
+
 _CRC = struct.Struct("<I")
 _LOG_REST = struct.Struct("<HHQ16sI")
 _LOG_RECORD = struct.Struct("<IHHQ16sI")
@@ -134,6 +136,8 @@ class StreamedDigest:
 
 def next_chain_digest(previous: bytes, entry: bytes) -> bytes:
     """Return the chain digest of `entry`, whose predecessor has the digest `previous`."""
+    if len(entry) <= _JOINED_BYTES_MAX:
+        return xxhash.xxh3_128_digest(previous + entry)
     state = xxhash.xxh3_128(previous)
     state.update(entry)
     return state.digest()

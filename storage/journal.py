@@ -26,11 +26,10 @@ writer looks at what came of it when it needs the room, or at once after a fault
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar, TypeVarTuple
 
 from storage.env import LmdbEnv
 from storage.errors import StorageError
@@ -38,8 +37,14 @@ from storage.format import corruption, decode_log_record, next_chain_digest
 from storage.log_table import DATABASE, LogTable, Records
 from storage.wal import LAP_BYTES, WAL_FILE, Lap, WriteAheadLog, read_live, read_wal
 
+T = TypeVar("T")
+Ts = TypeVarTuple("Ts")
+
 LAP_ENTRIES: Final = 1024
 """Most entries of a lap, for they are kept in memory until LMDB has them."""
+
+SHORT_BYTES: Final = LAP_BYTES // 4
+"""Longer appends go straight to LMDB: laps of so few save hardly a flush, and write all twice."""
 
 _INDEX_MAX: Final = (1 << 64) - 1
 _COMMITTED = struct.Struct("<Q")
@@ -75,8 +80,7 @@ class LmdbJournal(LogTable):
             self._take(records, digest, committed)
         self._wal: WriteAheadLog | None = None
         if not env.readonly:
-            with self._told():
-                self._wal = WriteAheadLog(path, lap)
+            self._wal = self._on_disk(WriteAheadLog, path, lap)
             if records and lap.before:
                 self.settle()  # the next lap takes the place of the one before
 
@@ -95,16 +99,17 @@ class LmdbJournal(LogTable):
         if not entries:
             return
         records, digest = self._sealed(entries)
-        size = sum(_RECORD.size + len(record) for _, record in records) + _COMMITTED.size
+        size = _COMMITTED.size
+        for _, record in records:
+            size += _RECORD.size + len(record)
+        if len(records) > LAP_ENTRIES or size > SHORT_BYTES:
+            self._settle(records, digest, committed)
+            return
         in_lap = len(self._waiting) - len(self._moving)
         if in_lap + len(records) > LAP_ENTRIES or not self._log.has_room(size):
-            if len(records) > LAP_ENTRIES or size > LAP_BYTES:
-                self._settle(records, digest, committed)
-                return
             self._move()
         self._env.refuse_after_fault()
-        with self._told():
-            self._log.append(encode_append(records, committed))
+        self._on_disk(self._log.append, encode_append(records, committed))
         self._take(records, digest, committed)
 
     def note_durable(self) -> None:
@@ -113,15 +118,13 @@ class LmdbJournal(LogTable):
         For the writer, when nobody waits for the entry any more; the next append says so as well.
         Raises DiskFaultError.
         """
-        with self._told():
-            self._log.note_durable()
+        self._on_disk(self._log.note_durable)
 
     def truncate_suffix(self, first_removed: int, quarantine_dir: Path, reason: str) -> Path | None:
         """As `LogTable.truncate_suffix`."""
         if max(self.first_index, self.committed_index + 1) <= first_removed <= self._last_index:
             self.settle()
-            with self._told():
-                self._log.wipe()
+            self._on_disk(self._log.wipe)
         path = super().truncate_suffix(first_removed, quarantine_dir, reason)
         self._stored = min(self._stored, self._last_index)
         return path
@@ -210,10 +213,9 @@ class LmdbJournal(LogTable):
             return super()._slice(start, min(end, stored + 1))
         return [(index, waiting[index]) for index in range(start, end) if index in waiting]
 
-    @contextmanager
-    def _told(self) -> Iterator[None]:
+    def _on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
         try:
-            yield
+            return write(*arguments)
         except OSError as error:
             raise self._env.fault(error) from error
 

@@ -388,12 +388,12 @@ def test_readers_find_every_entry_wherever_it_is(tmp_path: Path) -> None:
     """Short appends, a long one that takes them along, and one that fills the lap."""
     with DataDirectory.open(tmp_path / "node", create=True) as directory:
         journal = directory.journal
-        sizes = [10, 10, wal.HALF_BYTES, 10, 200_000, 200_000, 200_000, 10]
+        sizes = [10, 10, wal.HALF_BYTES, 10, *[120_000] * 5, 10]
         entries = [(index, bytes([index]) * size) for index, size in enumerate(sizes, 1)]
         for entry in entries:
             journal.append([entry])
             assert list(journal.scan(1)) == entries[: entry[0]]
             assert journal.read(entry[0]) == entry[1]
-        assert [list(journal.scan(start)) for start in range(1, 9)] == [
-            entries[start - 1 :] for start in range(1, 9)
+        assert [list(journal.scan(start)) for start, _ in entries] == [
+            entries[start - 1 :] for start, _ in entries
         ]
