@@ -20,7 +20,7 @@ from replication.errands import Errands
 from replication.hooks import Hooks, ReplicationHalt
 from replication.links.port import Links
 from replication.log_view import JOINING, PRIMARY, EntryJournal, LogView
-from replication.log_writer import LogWriter, WriteEntries
+from replication.log_writer import LogWriter
 from replication.protocol import effects as fx
 from replication.protocol import messages as m
 from replication.protocol.replica import Replica
@@ -55,7 +55,7 @@ class GuardedReplica(PublishedLog):
         self._hooks = hooks
         self._lock = threading.Lock()
         self._todo: deque[fx.Effect] = deque()
-        self._outbox: deque[tuple[str, m.Envelope]] = deque()
+        self._outbox: deque[fx.Send] = deque()
         self._sending = threading.Lock()
         self._is_held_back = False  # by a barrier at the log's writer, or for good by a fault
         self._is_attended = False  # whose turn it is calls `on_pause` afterwards
@@ -73,7 +73,9 @@ class GuardedReplica(PublishedLog):
         self._send()
 
     def _flushed(self, index: int, digest: bytes) -> None:
-        self._step(lambda now_ns: self._replica.on_durable(now_ns, index, digest))
+        with self._lock:
+            self._take(self._replica.on_durable(self._clock_ns(), index, digest))
+        self._send()
 
     def _asked(self, give: Callable[[int, int], Effects]) -> Future[tuple[bool, str]]:
         answer: Future[tuple[bool, str]] = Future()
@@ -92,8 +94,8 @@ class GuardedReplica(PublishedLog):
         while self._outbox and self._sending.acquire(blocking=False):
             try:
                 while self._outbox:
-                    peer, envelope = self._outbox.popleft()
-                    self._links.send(peer, m.encode(envelope))
+                    send = self._outbox.popleft()
+                    self._links.send(send.peer, m.encode(send.envelope))
             finally:
                 self._sending.release()
 
@@ -111,17 +113,22 @@ class GuardedReplica(PublishedLog):
             self._hooks.fault(error)
             raise
 
+    # The three of every entry, which an acknowledgement waits for; a `match` takes longer.
     def _perform(self, effect: fx.Effect) -> None:
+        if type(effect) is fx.Send:
+            self._outbox.append(effect)
+        elif type(effect) is fx.Append:
+            self._writer.put(effect, is_attended=self._is_attended)
+        elif type(effect) is fx.Committed:
+            self.committed_index = effect.index
+            if not self._lease_until_ns and self.view.role == PRIMARY:
+                self._renew_lease()  # with the first entry of a leadership it begins
+            self._tell_commit(may_lend=self._is_attended)
+        else:
+            self._perform_rare(effect)
+
+    def _perform_rare(self, effect: fx.Effect) -> None:
         match effect:
-            case fx.Send(peer, envelope):
-                self._outbox.append((peer, envelope))
-            case fx.Append(entries, committed):
-                self._writer.put(WriteEntries(entries, committed), is_attended=self._is_attended)
-            case fx.Committed(index):
-                self.committed_index = index
-                if not self._lease_until_ns:
-                    self._renew_lease()  # with the first entry of a leadership it begins
-                self._tell_commit(may_lend=self._is_attended)
             case fx.Role(role, epoch, primary):
                 self._turn(LogView(role, epoch, primary, epoch))
             case fx.Hold(on):

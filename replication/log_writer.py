@@ -14,9 +14,10 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Final
 
 from replication.log_view import EntryJournal
+from replication.protocol.effects import Append
 
 JOIN_BYTES_MAX: Final = 8 << 20
 """Entries written in one transaction, bytes; bounds how long others wait for it."""
@@ -33,14 +34,7 @@ RECHECK_S: Final = 0.02
 """How often somebody who waits for the writer looks whether it still matters."""
 
 
-class WriteEntries(NamedTuple):
-    """Entries of another node, and what is committed of the log up to the last of them."""
-
-    entries: list[tuple[int, bytes]]
-    committed: int
-
-
-Work = WriteEntries | Callable[[], None]
+Work = Append | Callable[[], None]
 
 
 class LogWriter:
@@ -62,12 +56,14 @@ class LogWriter:
         self._on_durable = on_durable
         self._on_fault = on_fault
         self._queue: deque[Work] = deque()
-        self._wake = threading.Condition()
+        self._lock = threading.Lock()
+        self._wake = threading.Condition(self._lock)
         self._busy = False
         self._is_held = False
         self._holders = 0  # who wait until nothing is queued
         self._here_since = 0.0
         self._is_slow = False
+        self._last_at_tick = self._noted = journal.last_chain_digest
         self._open = True
         self._thread = threading.Thread(target=self._run, name="log-writer", daemon=True)
 
@@ -77,7 +73,7 @@ class LogWriter:
 
     def stop(self) -> None:
         """Finish what waits and end; safe if it never started."""
-        with self._wake:
+        with self._lock:
             self._open = False
             self._wake.notify_all()
         if self._thread.ident is not None and self._thread is not threading.current_thread():
@@ -88,7 +84,7 @@ class LogWriter:
 
         `is_attended`: the caller calls `attend` next, so the writer's thread need not wake up.
         """
-        with self._wake:
+        with self._lock:
             self._queue.append(work)
             if not is_attended:
                 self._wake.notify_all()
@@ -100,14 +96,14 @@ class LogWriter:
         """
         if not self._queue:
             return
-        with self._wake:
+        with self._lock:
             if self._busy or self._is_held or not self._open or not self._queue:
                 return  # who is busy, or lets go, looks at the queue again
             size = 0
             for work in self._queue:
-                if isinstance(work, WriteEntries):
-                    size += sum(len(entry) for _, entry in work.entries)
-                if self._is_slow or size > HERE_BYTES_MAX or not isinstance(work, WriteEntries):
+                if isinstance(work, Append):
+                    size += work.size
+                if self._is_slow or size > HERE_BYTES_MAX or not isinstance(work, Append):
                     self._wake.notify_all()
                     return
             work = self._take()
@@ -118,6 +114,17 @@ class LogWriter:
             self._end(error)
         finally:
             self._here_since = 0.0
+
+    def on_tick(self) -> None:
+        """Have the last entry noted as durable, if none came since the call before; one thread.
+
+        While entries come, each says so of the one before, and the note would only hold them up.
+        """
+        last = self._journal.last_chain_digest
+        if last == self._last_at_tick and last != self._noted:
+            self._noted = last
+            self.put(self._journal.note_durable)
+        self._last_at_tick = last
 
     @property
     def waits_here_s(self) -> float:
@@ -133,7 +140,7 @@ class LogWriter:
         Returns:
             False, and nothing is held: it was no longer wanted, or the writer has ended.
         """
-        with self._wake:
+        with self._lock:
             self._holders += 1
             try:
                 while self._queue or self._busy or self._is_held:
@@ -149,7 +156,7 @@ class LogWriter:
 
     def let_go(self) -> None:
         """End of `hold`."""
-        with self._wake:
+        with self._lock:
             self._is_held = False
             if self._queue or self._holders or not self._open:
                 self._wake.notify_all()
@@ -162,29 +169,27 @@ class LogWriter:
             self._end(error)
 
     def _do(self, work: Work) -> None:
-        if isinstance(work, WriteEntries):
+        if isinstance(work, Append):
             began = time.monotonic()
             self._journal.append(work.entries, committed=work.committed)
             self._is_slow = time.monotonic() - began > HERE_S_MAX
             self._on_durable(self._journal.last_index, self._journal.last_chain_digest)
-            if not self._queue:
-                self._journal.note_durable()
         else:
             work()
-        with self._wake:
+        with self._lock:
             self._busy = False
             if self._queue or self._holders or not self._open:
                 self._wake.notify_all()
 
     def _end(self, error: BaseException) -> None:
-        with self._wake:
+        with self._lock:
             self._open = False
             self._busy = False
             self._wake.notify_all()
         self._on_fault(error)
 
     def _next(self) -> Work | None:
-        with self._wake:
+        with self._lock:
             while self._busy or self._is_held or not self._queue:
                 if not self._open and not self._busy and not self._queue:
                     return None
@@ -195,15 +200,14 @@ class LogWriter:
     def _take(self) -> Work:
         self._busy = True
         work = self._queue.popleft()
-        if not isinstance(work, WriteEntries):
+        if not self._queue or not isinstance(work, Append):
             return work
-        entries, committed = list(work.entries), work.committed
-        size = sum(len(entry) for _, entry in entries)
-        while self._queue and isinstance(follows := self._queue[0], WriteEntries):
-            size += sum(len(entry) for _, entry in follows.entries)
+        entries, committed, size = list(work.entries), work.committed, work.size
+        while self._queue and isinstance(follows := self._queue[0], Append):
+            size += follows.size
             if size > JOIN_BYTES_MAX:
                 break
             self._queue.popleft()
             entries += follows.entries
             committed = max(committed, follows.committed)
-        return WriteEntries(entries, committed)
+        return Append(entries, committed)

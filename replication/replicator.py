@@ -148,11 +148,6 @@ class Replicator(GuardedReplica):
         self._applied = (log_index, events_digest)
         if not log_index % DIGEST_EVERY:
             self._tell_applied()
-        if self.view.role == PRIMARY and self._writer.hold(lambda: False):
-            try:  # now nobody waits for the entry any more
-                self._journal.note_durable()
-            finally:
-                self._writer.let_go()
 
     # --- life and operators ---------------------------------------------------------------------
 
@@ -239,11 +234,11 @@ class Replicator(GuardedReplica):
                 self._is_attended = False
         self._send()
         body = envelope.body
-        if isinstance(body, m.Heartbeat | m.Append) and peer == self.view.primary:
+        if isinstance(body, (m.Append, m.Heartbeat)) and peer == self.view.primary:
             self._heard(body.committed)
-        if isinstance(body, m.TransferOffer):
+        elif type(body) is m.TransferOffer:
             self._tell_if_due()
-        if (peer, generation) in self._refused:
+        if self._refused and (peer, generation) in self._refused:
             self._refused.discard((peer, generation))
             raise LinkRefused(f"{peer} was refused")
 
@@ -290,6 +285,7 @@ class Replicator(GuardedReplica):
                 self._tell_applied()
                 if self._writer.waits_here_s > HERE_PATIENCE_S:
                     continue
+                self._writer.on_tick()
                 register = self._register.status()
                 if register.problem != problem:
                     problem = register.problem

@@ -23,6 +23,9 @@ from typing import Final, Literal
 from replication.links.identity import LinkIdentity, names_of
 
 RECEIVE_BYTES: Final = 256 * 1024
+RECORD_BYTES: Final = 16 * 1024
+"""The most that a record of TLS holds (RFC 8446, 5.1), and so the most that one read gives."""
+
 SLICE_BYTES: Final = 256 * 1024
 """Longest piece that is encrypted in one go, and longest frame sent on the caller's thread."""
 
@@ -54,6 +57,7 @@ class Channel:
         self._lock = threading.Lock()
         self._work = threading.Condition(self._lock)
         self._backlog: collections.deque[memoryview] = collections.deque()
+        self._received = memoryview(b"")
         self._unsent = b""
         self._queued = 0
         self._closed = ""
@@ -96,16 +100,17 @@ class Channel:
     def start_writer(self, name: str) -> None:
         """Begin to drain the queue on a thread of its own; from now on reads wait for ever."""
         self._sock.settimeout(None)
+        self._received = memoryview(bytearray(RECEIVE_BYTES))  # not for who was never greeted
         self._writer = threading.Thread(target=self._write_on, name=name, daemon=True)
         self._writer.start()
 
     def receive(self) -> bytes:
         """Wait for bytes of the peer. Reader thread only. Raises ChannelClosed, OSError."""
-        data = self._sock.recv(RECEIVE_BYTES)
-        if not data:
+        size = self._sock.recv_into(self._received)
+        if not size:
             raise ChannelClosed(self._closed or "closed by the peer")
         self.received_ns = time.monotonic_ns()
-        return self._decrypted(data)
+        return self._decrypted(self._received[:size])
 
     def send(self, data: bytes) -> bool:
         """Queue bytes, in order; False when closed or when the queue would pass its bound."""
@@ -159,15 +164,15 @@ class Channel:
         self.received_ns = time.monotonic_ns()
         return data
 
-    def _decrypted(self, data: bytes) -> bytes:
+    def _decrypted(self, data: bytes | memoryview) -> bytes:
         if self._tls is None:
-            return data
+            return bytes(data)
         pieces = []
         with self._lock:
             self._incoming.write(data)
             while self._incoming.pending or self._tls.pending():
                 try:
-                    piece = self._tls.read(RECEIVE_BYTES)
+                    piece = self._tls.read(RECORD_BYTES)
                 except ssl.SSLWantReadError:
                     break
                 except ssl.SSLZeroReturnError:

@@ -29,7 +29,7 @@ from typing import Final
 import msgspec
 import xxhash
 
-from storage.format import crc32c
+from storage.format import crc32c, crc32c_extend
 
 LINK_PROTOCOL: Final = 1
 
@@ -40,9 +40,9 @@ PING: Final = 4
 DATA: Final = 16
 
 GREETING_BYTES_MAX: Final = 4096
-_HEADER = struct.Struct("<II")
-FRAME_OVERHEAD: Final = _HEADER.size + 1
-_COMPACT_AT: Final = 1 << 20
+_HEAD = struct.Struct("<IIB")
+FRAME_OVERHEAD: Final = _HEAD.size
+_CRC_OF_KIND: Final = [crc32c(bytes((kind,))) for kind in range(256)]
 
 
 class FrameError(Exception):
@@ -89,8 +89,7 @@ def cluster_hash(cluster_id: str) -> bytes:
 
 def pack_frame(kind: int, body: bytes) -> bytes:
     """Build a frame."""
-    content = bytes((kind,)) + body
-    return _HEADER.pack(len(content), crc32c(content)) + content
+    return _HEAD.pack(len(body) + 1, crc32c_extend(_CRC_OF_KIND[kind], body), kind) + body
 
 
 def pack_greeting(kind: int, message: Hello | Welcome | Refusal) -> bytes:
@@ -126,8 +125,10 @@ class FrameReader:
     """Cuts a byte stream into frames. One thread; holds at most one frame and one read."""
 
     def __init__(self, frame_bytes_max: int) -> None:
-        self._buffer = bytearray()
-        self._begin = 0
+        self._data = b""
+        self._begin = 0  # of the next frame in it
+        self._more = bytearray()  # came after it, and does not complete that frame
+        self._lacks = 0  # bytes of that frame that are not in `_data`
         self._limits = {
             HELLO: GREETING_BYTES_MAX,
             WELCOME: GREETING_BYTES_MAX,
@@ -135,44 +136,30 @@ class FrameReader:
             PING: 0,
             DATA: frame_bytes_max,
         }
-        self._longest = max(self._limits.values()) + 1
 
     def feed(self, data: bytes) -> Iterator[tuple[int, bytes]]:
         """Yield (kind, body) of every frame completed by `data`. Raises FrameError."""
-        self._buffer += data
-        while True:
-            frame = self._next()
-            if frame is None:
-                return
-            yield frame
-
-    def _next(self) -> tuple[int, bytes] | None:
-        buffer, begin = self._buffer, self._begin
-        available = len(buffer) - begin
-        if available < FRAME_OVERHEAD:
-            self._compact()
-            return None
-        length, crc = _HEADER.unpack_from(buffer, begin)
-        kind = buffer[begin + _HEADER.size]
-        limit = self._limits.get(kind)
-        if limit is None:
-            raise FrameError(f"frame of unknown kind {kind}")
-        if not 1 <= length <= min(limit + 1, self._longest):
-            raise FrameError(f"frame of kind {kind} with {length - 1} bytes, at most {limit}")
-        if available < _HEADER.size + length:
-            self._compact()
-            return None
-        start = begin + _HEADER.size
-        content = bytes(memoryview(buffer)[start : start + length])
-        if crc32c(content) != crc:
-            raise FrameError(f"frame of kind {kind} with a wrong checksum")
-        self._begin = start + length
-        if self._begin == len(buffer):
-            self._buffer = bytearray()
-            self._begin = 0
-        return kind, content[1:]
-
-    def _compact(self) -> None:
-        if self._begin > _COMPACT_AT:
-            del self._buffer[: self._begin]
-            self._begin = 0
+        if len(self._more) + len(data) < self._lacks:
+            self._more += data
+            return
+        if self._begin < len(self._data):
+            data = b"".join((self._data[self._begin :], self._more, data))
+            self._more.clear()
+        self._data, self._begin, self._lacks = data, 0, 0
+        while (start := self._begin + FRAME_OVERHEAD) <= len(data):
+            length, crc, kind = _HEAD.unpack_from(data, self._begin)
+            limit = self._limits.get(kind)
+            if limit is None:
+                raise FrameError(f"frame of unknown kind {kind}")
+            if not 1 <= length <= limit + 1:
+                raise FrameError(f"frame of kind {kind} with {length - 1} bytes, at most {limit}")
+            end = start + length - 1
+            if end > len(data):
+                self._lacks = end - len(data)
+                break
+            body = data[start:end]
+            if crc32c_extend(_CRC_OF_KIND[kind], body) != crc:
+                raise FrameError(f"frame of kind {kind} with a wrong checksum")
+            self._begin = end
+            yield kind, body
+        self._data, self._begin = data[self._begin :], 0

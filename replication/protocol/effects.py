@@ -41,6 +41,14 @@ class Append(Effect, frozen=True):
     entries: list[tuple[int, bytes]]
     committed: int
 
+    @property
+    def size(self) -> int:
+        """Bytes of the entries."""
+        size = 0
+        for _, entry in self.entries:
+            size += len(entry)
+        return size
+
 
 class Truncate(Effect, frozen=True):
     """Move the entries from `first_removed` on into quarantine, then `on_truncated`. Barrier."""

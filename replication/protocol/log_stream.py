@@ -43,6 +43,8 @@ FEW_ENTRIES: Final = 32
 SNAPSHOT_CHUNK_BYTES: Final = 1024 * 1024
 """A chunk has at most so many (storage.snapshot_layout)."""
 
+_AGREEING: Final = (Stage.SYNCING, Stage.SNAPSHOT)
+
 
 class SnapshotFacts(NamedTuple):
     """The newest snapshot this node can give away; `manifest` is opaque here."""
@@ -110,7 +112,7 @@ class LogStream:
             return True
         if state.tail.digest(ack.durable_index) != ack.durable_digest:
             return False
-        if peer.stage in {Stage.SYNCING, Stage.SNAPSHOT}:
+        if peer.stage in _AGREEING:
             peer.stage = Stage.STREAMING
             peer.behind_ns = state.now_ns
             state.alarm(f"NO_SNAPSHOT_FOR_{peer.name}", "")
@@ -248,5 +250,4 @@ class LogStream:
             peer.name,
             Append(peer.sync_id, first - 1, prev_digest, entries, last_digest, state.committed),
         )
-        size = sum(len(entry) for entry in entries)
-        peer.sent(first + len(entries) - 1, size, state.now_ns)
+        peer.sent(first + len(entries) - 1, sum(map(len, entries)), state.now_ns)

@@ -86,6 +86,7 @@ class NodeState:
         chance: Chance,
     ) -> None:
         self.me = identity
+        self.cluster_hash = identity.cluster_hash
         self.plan = plan
         self.tail = Tail(log)
         self.timing = timing
@@ -156,13 +157,9 @@ class NodeState:
     def send(self, peer: str, body: Body) -> None:
         """Send a message under what this node takes for the truth; nothing without a link."""
         if peer in self.links:
-            me = self.me
-            self.out.append(
-                Send(
-                    peer,
-                    Envelope(me.cluster_hash, me.generation, self.epoch, self.primary, body),
-                )
-            )
+            generation = self.me.generation
+            envelope = Envelope(self.cluster_hash, generation, self.epoch, self.primary, body)
+            self.out.append(Send(peer, envelope))
 
     def promise(self, epoch: int) -> None:
         """Listen to no epoch below this one; durable before whatever follows."""

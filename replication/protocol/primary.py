@@ -76,10 +76,11 @@ class Primary:
     def counted(self) -> list[str]:
         """The other members whose copy an entry must be on: committed ones and proposed ones."""
         state = self._state
-        names = dict.fromkeys(state.register.in_sync)
+        names = state.register.in_sync.copy()
         if state.change.pending is not None:
-            names |= dict.fromkeys(state.change.pending.new.in_sync)
-        return [name for name in names if name != state.me.name]
+            names |= state.change.pending.new.in_sync
+        names.pop(state.me.name, None)
+        return list(names)
 
     @property
     def may_commit(self) -> bool:
@@ -131,7 +132,7 @@ class Primary:
     def advance(self) -> None:
         """Commit what the ack rule allows."""
         state = self._state
-        if not self.may_commit:
+        if state.tail.durable_index <= state.committed or not self.may_commit:
             return
         ready = state.tail.durable_index
         for name in self.counted():

@@ -65,16 +65,17 @@ class Roles:
         """A message came on the present link of `peer`."""
         state = self.state
         body = envelope.body
-        if isinstance(body, m.Hello):
+        if type(body) is m.Hello:
             self._on_hello(peer, link, envelope, body)
-        elif isinstance(body, m.Refused):
+        elif type(body) is m.Refused:
             self._on_refused(peer, envelope, body)
-        elif envelope.cluster != state.me.cluster_hash:
+        elif envelope.cluster != state.cluster_hash:
             self._refuse(peer, link, "WRONG_CLUSTER", f"{peer} is of another cluster")
         elif state.links[peer].hello is not None and envelope.generation == state.me.generation:
             state.last_heard[peer] = state.now_ns
-            state.alarm(f"REFUSED_BY_{peer}", "")
-            if isinstance(body, m.FROM_PRIMARY):
+            if state.alarms:
+                state.alarm(f"REFUSED_BY_{peer}", "")
+            if type(body) in m.FROM_PRIMARY:
                 if self._admit(peer, envelope):
                     self._obey(body)
             elif self.primary is not None and (
@@ -154,7 +155,7 @@ class Roles:
     ) -> bool:
         state = self.state
         mine = state.me.generation
-        if envelope.cluster != state.me.cluster_hash or hello.name != peer:
+        if envelope.cluster != state.cluster_hash or hello.name != peer:
             return False
         refusal = given_up(state, peer, envelope, hello)
         if refusal is not None:
@@ -216,7 +217,7 @@ class Roles:
             if self.primary is not None:
                 self.primary.on_refused_epoch(refused.promised)
             return
-        is_of_cluster = envelope.cluster == state.me.cluster_hash
+        is_of_cluster = envelope.cluster == state.cluster_hash
         if refused.code == GIVEN_UP and is_of_cluster and state.is_promoted:
             state.halt(GIVEN_UP, GIVEN_UP_HERE.format(peer, state.me.generation))
             return
@@ -256,8 +257,6 @@ class Roles:
     def _obey(self, body: m.Body) -> None:
         follower, state = self.follower, self.state
         match body:
-            case m.Hello():
-                follower.on_hello(body.last_index)
             case m.Append():
                 state.committed_told = max(state.committed_told, body.committed)
                 follower.on_append(body)
@@ -265,6 +264,8 @@ class Roles:
                 state.committed_told = max(state.committed_told, body.committed)
                 taking = self.intake.is_active
                 follower.on_heartbeat(body, is_taking_snapshot=taking)
+            case m.Hello():
+                follower.on_hello(body.last_index)
             case m.Probe():
                 follower.on_probe(body)
             case m.Sync():

@@ -9,7 +9,9 @@ one expected, so that a report overtaken by a truncation is worth nothing.
 from __future__ import annotations
 
 from collections import deque
-from typing import Final, NamedTuple, Protocol
+from typing import Final, Protocol
+
+import msgspec
 
 from storage.format import next_chain_digest
 
@@ -40,7 +42,7 @@ class LogView(Protocol):
         """An entry that is stored."""
 
 
-class TailEntry(NamedTuple):
+class TailEntry(msgspec.Struct, frozen=True, gc=False):
     """One recent entry; `total` is the sum of all bytes proposed or received up to it."""
 
     log_index: int
@@ -50,7 +52,11 @@ class TailEntry(NamedTuple):
 
 
 class Tail:
-    """The log as this node has it, flushed or not."""
+    """The log as this node has it, flushed or not.
+
+    Attributes:
+        first_in_memory: oldest entry that `entries` can give; `last_index + 1` when none.
+    """
 
     def __init__(self, log: LogView) -> None:
         self._log = log
@@ -58,16 +64,12 @@ class Tail:
         self._bytes = 0
         self.base_index = log.first_index - 1
         self.last_index = log.last_index
+        self.first_in_memory = self.last_index + 1
         self.last_digest = log.chain_digest(log.last_index)
         self.durable_index = log.last_index
         self.durable_digest = self.last_digest
         self.total_bytes = 0
         self._cuts = 0  # truncations that the log's writer has still to perform
-
-    @property
-    def first_in_memory(self) -> int:
-        """Oldest entry that `entries` can give; `last_index + 1` when none."""
-        return self._recent[0].log_index if self._recent else self.last_index + 1
 
     def push(self, index: int, entry: bytes, digest: bytes | None = None) -> bytes:
         """Take the next entry; returns its chain digest. Raises ValueError on a gap."""
@@ -144,6 +146,7 @@ class Tail:
         while self._recent and self._recent[-1].log_index > last_kept:
             self._bytes -= len(self._recent.pop().entry)
         self.last_index, self.last_digest = last_kept, digest
+        self.first_in_memory = min(self.first_in_memory, last_kept + 1)
         if self.durable_index > last_kept:
             self.durable_index, self.durable_digest = last_kept, digest
         self._cuts += 1
@@ -160,6 +163,7 @@ class Tail:
         self._recent.clear()
         self._bytes = self._cuts = 0
         self.base_index = self.last_index = self.durable_index = index
+        self.first_in_memory = index + 1
         self.last_digest = self.durable_digest = digest
 
     def release(self, before: int) -> None:
@@ -177,3 +181,4 @@ class Tail:
             and self._recent[0].log_index <= self.durable_index
         ):
             self._bytes -= len(self._recent.popleft().entry)
+            self.first_in_memory += 1

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from unittest import mock
 
-from replication.log_writer import HERE_BYTES_MAX, HERE_S_MAX, LogWriter, WriteEntries
+from replication.log_writer import HERE_BYTES_MAX, HERE_S_MAX, LogWriter
+from replication.protocol.effects import Append
 from storage.errors import DiskFaultError
 from storage.memory import MemoryJournal
 from tests.replication.log_cluster import until
@@ -28,8 +29,8 @@ class GatedJournal(MemoryJournal):
         super().append(entries, committed=committed)
 
 
-def _one(index: int, committed: int = 0) -> WriteEntries:
-    return WriteEntries([(index, b"%d" % index)], committed)
+def _one(index: int, committed: int = 0) -> Append:
+    return Append([(index, b"%d" % index)], committed)
 
 
 def test_appends_that_wait_share_a_flush_and_other_work_keeps_its_place() -> None:
@@ -97,7 +98,7 @@ def test_other_work_may_wait_for_a_thread_that_was_about_to_keep_the_writer_stil
                 writer.put(wait_for_the_other)
                 began.wait(0.2)
 
-    writer._wake = Wake()  # noqa: SLF001  # a seam of time
+    vars(writer).update(dict.fromkeys(("_lock", "_wake"), Wake()))  # a seam of time
     writer.start()
     other = threading.Thread(target=hold_a_moment)
     other.start()
@@ -157,7 +158,7 @@ def test_small_appends_are_written_by_who_brought_them_in_one_flush() -> None:
     assert journal.writes == [[1, 2, 3]]
 
 
-def test_an_acknowledgement_does_not_wait_for_what_is_only_noted() -> None:
+def test_an_entry_is_noted_as_durable_once_when_no_other_follows() -> None:
     """The note that an entry was durable costs as much as all else between disk and link."""
     trail: list[str] = []
     journal = MemoryJournal()
@@ -165,10 +166,14 @@ def test_an_acknowledgement_does_not_wait_for_what_is_only_noted() -> None:
     with mock.patch.object(journal, "note_durable") as note:
         note.side_effect = lambda: trail.append("noted")
         writer.start()
-        writer.put(_one(1), is_attended=True)
-        writer.attend()
+        for index in (1, 2):
+            writer.put(_one(index), is_attended=True)
+            writer.attend()
+            writer.on_tick()
+        for _ in range(3):
+            writer.on_tick()
         writer.stop()
-    assert trail == ["told", "noted"]
+    assert trail == ["told", "told", "noted"]
 
 
 def test_who_would_have_to_wait_for_the_writer_may_go_on_without() -> None:
@@ -187,7 +192,7 @@ def test_who_would_have_to_wait_for_the_writer_may_go_on_without() -> None:
 
 def test_much_and_other_work_are_left_to_the_writers_thread() -> None:
     journal, writer, told = _attended()
-    writer.put(WriteEntries([(1, bytes(HERE_BYTES_MAX + 1))], 0), is_attended=True)
+    writer.put(Append([(1, bytes(HERE_BYTES_MAX + 1))], 0), is_attended=True)
     writer.attend()
     until(lambda: len(told) == 1, "a long append")
     trail: list[str] = []
