@@ -103,23 +103,20 @@ struct BookSide {
   }
   int64_t key(int64_t price) const { return side == Side::BUY_ ? price : -price; }
   [[gnu::always_inline]] size_t place(int64_t k) const {
-    const Rung *begin = rungs.data(), *end = begin + rungs.size();
-    const Rung* near = end - std::min<ptrdiff_t>(end - begin, 8);
-    for (const Rung* at = end; at != near; --at)
-      if (at[-1].key < k) return static_cast<size_t>(at - begin);
-    return place_below(k, static_cast<size_t>(near - begin));
+    constexpr size_t near = 8;  // most prices are among so many best ones
+    size_t size = rungs.size();
+    if (size < near || rungs[size - near].key >= k) return place_among_all(k);
+    size_t at = size - near;
+    for (size_t step = near / 2; step; step /= 2) at += step * (rungs[at + step].key < k);
+    return at + 1;
   }
-  // Among the lowest `high`.
-  [[gnu::noinline]] size_t place_below(int64_t k, size_t high) const {
-    size_t low = 0;
-    while (low < high) {
-      size_t mid = (low + high) / 2;
-      if (rungs[mid].key < k)
-        low = mid + 1;
-      else
-        high = mid;
-    }
-    return low;
+  // Both halve without a branch: which way a search goes cannot be predicted.
+  [[gnu::noinline]] size_t place_among_all(int64_t k) const {
+    if (rungs.empty()) return 0;
+    size_t at = 0;
+    for (size_t left = rungs.size(); left > 1; left -= left / 2)
+      at += left / 2 * (rungs[at + left / 2].key < k);
+    return at + (rungs[at].key < k);
   }
   [[gnu::always_inline]] Level* find(int64_t price) const {
     int64_t k = key(price);

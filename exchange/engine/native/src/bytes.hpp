@@ -196,7 +196,7 @@ class In {
     auto* text = reinterpret_cast<const char*>(at_ + 1);
     size_t n = at_ < end_ ? *at_ : left();
     bool is_plain = n < left() && n <= longest && is_printable(text, n);
-    if (!is_plain) return odd_str(to, longest, ascii_only, field);
+    if (!is_plain && !is_odd_str(longest, ascii_only, field)) return false;
     to = {text, n};
     at_ += n + 1;
     return true;
@@ -220,16 +220,15 @@ class In {
   [[gnu::cold, gnu::noinline]] bool fail_by(const char* record, const char* what) {
     return fail(std::string(record) + ": " + std::to_string(left()) + what);
   }
-  [[gnu::cold, gnu::noinline]] bool odd_str(std::string_view& to, size_t longest, bool ascii_only,
-                                            const char* field) {
+  // Gets no address within the record that is read: fields that nobody uses are then not copied.
+  [[gnu::cold, gnu::noinline]] bool is_odd_str(size_t longest, bool ascii_only, const char* field) {
     if (at_ >= end_) return fail(std::string(field) + ": missing");
     size_t n = *at_;
     if (left() < n + 1 || n > longest)
       return fail(std::string(field) + ": a length of " + std::to_string(n) +
                   " bytes does not fit");
-    to = {reinterpret_cast<const char*>(at_ + 1), n};
-    at_ += n + 1;
-    if (!is_utf8(to)) return fail(std::string(field) + ": not UTF-8");
+    if (!is_utf8({reinterpret_cast<const char*>(at_ + 1), n}))
+      return fail(std::string(field) + ": not UTF-8");
     return !ascii_only || fail(std::string(field) + ": not printable ASCII");
   }
   static bool is_utf8(std::string_view text) {

@@ -1,6 +1,7 @@
 // A number from bytes that need not be aligned; memory asked for before it is needed.
 #pragma once
 
+#include <cstdint>
 #include <cstring>
 
 namespace lockstep {
@@ -17,6 +18,14 @@ inline T load(const void* at) {
 inline void prefetch(const void* at) {
   __builtin_prefetch(at);
   asm volatile("");
+}
+
+// For a walk over records of one or two cache lines, each of which tells where the next begins:
+// the processor cannot run ahead there by itself. What is asked for need not exist.
+inline void prefetch_ahead(const void* at) {
+  uintptr_t ahead = reinterpret_cast<uintptr_t>(at) + 1024;
+  prefetch(reinterpret_cast<const void*>(ahead));
+  prefetch(reinterpret_cast<const void*>(ahead + 64));
 }
 
 }  // namespace lockstep

@@ -22,7 +22,10 @@ class NameTable {
 
   size_t size() const { return size_; }
   void prefetch(uint32_t hash) const {
-    lockstep::prefetch(&part_of(hash)->slots[hash & kMask]);
+    const Part* part = part_of(hash);
+    lockstep::prefetch(&part->slots[hash & kMask]);
+    lockstep::prefetch(&part->slots[(hash + kProbed) & kMask]);
+    lockstep::prefetch(&part->count);
   }
   // The first place under this hash that `is` accepts; 0 = none.
   template <class Is>
@@ -46,6 +49,7 @@ class NameTable {
 
  private:
   static constexpr size_t kSlots = 4096, kMask = kSlots - 1, kFull = kSlots / 8 * 5;
+  static constexpr size_t kProbed = 4;  // most searches end within so many slots
   static constexpr unsigned kHashBits = 32, kDepthMax = 20;
   struct alignas(64) Part {
     Slot slots[kSlots];
@@ -87,11 +91,16 @@ class NameTable {
     size_t second = (number_of(hash) & ~(places - 1)) + places / 2;
     Part* other = parts_.take();
     std::fill_n(directory_.begin() + static_cast<ptrdiff_t>(second), places / 2, other);
-    Part all = *part;
-    *part = Part{};
-    part->depth = other->depth = all.depth + 1;
-    for (const Slot& slot : all.slots)
-      if (slot.place) part_of(slot.hash)->put(slot);
+    // Closed up first, without a branch: whether a slot is taken cannot be predicted.
+    Slot taken[kFull + 1];
+    size_t count = 0;
+    for (Slot& slot : part->slots) {
+      taken[count] = std::exchange(slot, {});
+      count += taken[count].place != 0;
+    }
+    part->count = 0;
+    other->depth = ++part->depth;
+    for (size_t i = 0; i < count; ++i) part_of(taken[i].hash)->put(taken[i]);
   }
 
   Region region_;

@@ -16,7 +16,9 @@ struct NameKey {
   NameKey() = default;
   // `known` is the hash where somebody made it already, else 0.
   [[gnu::always_inline]] NameKey(uint32_t member, std::string_view name, uint32_t known = 0)
-      : text(name), member_id(member), hash(known ? known : hash_of(member, name)) {}
+      : text(name.data(), name.size()),  // word by word: a wide load would wait for their stores
+        member_id(member),
+        hash(known ? known : hash_of(member, name)) {}
 
  private:
   static uint64_t fold(uint64_t a, uint64_t b) {

@@ -61,11 +61,11 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   remember(s, nullptr, origin, EventKind::REJECTED_, reason, nullptr, "", &refused);
   out.emit(Rejected{static_cast<uint16_t>(reason), refused});
 }
-inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
-                      const Origin& origin) {
-  if (answer_repeat(s, out, origin)) return;
-  if (Reason reason = refuse_new_order(s, c, origin, terms))
-    return reject_new_order(s, out, c, origin, reason);
+// A function of its own: behind forty ways to be refused the compiler takes this for code that
+// hardly ever runs, and makes it small instead of fast.
+[[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
+                                                       const OrderTerms& terms,
+                                                       const Origin& origin) {
   Listing& l = *s.listings[c.instrument_id - 1];
   Order* o = accept(s, l, c, origin.session_id);
   take_token(s, o->member_id, origin.session_id);
@@ -78,6 +78,13 @@ inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerm
     place_stop(s, out, l, o);
   else
     enter(s, out, l, o);
+}
+inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
+                      const Origin& origin) {
+  if (answer_repeat(s, out, origin)) return;
+  if (Reason reason = refuse_new_order(s, c, origin, terms))
+    return reject_new_order(s, out, c, origin, reason);
+  take_new_order(s, out, c, terms, origin);
 }
 
 }  // namespace lockstep

@@ -24,6 +24,7 @@ class BatchIndex {
     size_t at = kBatchHead;
     while (at < raw.size()) {
       if (raw.size() - at < kRecordHead) return false;
+      prefetch_ahead(data_ + at);
       size_t length = load<uint16_t>(data_ + at);
       uint32_t command_no = load<uint32_t>(data_ + at + 4);
       if (length < kRecordHead || length > raw.size() - at || data_[at + 3] != 1) return false;

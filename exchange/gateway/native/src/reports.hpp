@@ -88,10 +88,10 @@ class ReportWriter {
     In in(begin, end);
     seq_ = seq;
     switch (kind) {
-      case EventKind::ACCEPTED_: return told<field, Accepted>(in);
+      case EventKind::ACCEPTED_: return told_in_line<field, Accepted>(in);
       case EventKind::REJECTED_: return told<field, Rejected>(in);
-      case EventKind::TRADE_: return told<field, Trade>(in);
-      case EventKind::CANCELED_: return told<field, Canceled>(in);
+      case EventKind::TRADE_: return told_in_line<field, Trade>(in);
+      case EventKind::CANCELED_: return told_in_line<field, Canceled>(in);
       case EventKind::REPLACED_: return told<field, Replaced>(in);
       case EventKind::EXPIRED_: return told<field, Expired>(in);
       case EventKind::RESTATED_: return told<field, Restated>(in);
@@ -187,6 +187,11 @@ class ReportWriter {
     if (!read(in, event)) return false;
     tell<field>(event);
     return true;
+  }
+  // The frequent ones: in one function, the fields that such an event never has cost nothing.
+  template <uint32_t field, class T>
+  [[gnu::flatten, gnu::noinline]] bool told_in_line(In& in) {
+    return told<field, T>(in);
   }
 
   template <uint32_t field>

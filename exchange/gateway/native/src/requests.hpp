@@ -155,7 +155,7 @@ class RequestReader {
     return true;
   }
 
-  static bool read_time(std::string_view raw, WireTime& to) {
+  [[gnu::noinline]] static bool read_time(std::string_view raw, WireTime& to) {
     wire::Reader in(raw);
     uint32_t key = 0;
     to.given = true;
@@ -169,7 +169,7 @@ class RequestReader {
     return true;
   }
 
-  static bool read_order_terms(std::string_view raw, WireTerms& to) {
+  [[gnu::noinline]] static bool read_order_terms(std::string_view raw, WireTerms& to) {
     wire::Reader in(raw);
     uint32_t key = 0;
     to.given = true;
@@ -217,7 +217,7 @@ class RequestReader {
     return true;
   }
 
-  static bool read_order(std::string_view raw, WireOrder& to) {
+  [[gnu::flatten]] static bool read_order(std::string_view raw, WireOrder& to) {
     wire::Reader in(raw);
     uint32_t key = 0;
     std::string_view content;

@@ -41,11 +41,11 @@ class Reader {
       value = *at_++;
       return true;
     }
-    return long_varint(value);
+    return apart(&Reader::long_varint, value);
   }
   // Field number and wire type together, as they stand in the bytes.
   [[gnu::always_inline]] bool key(uint32_t& value) {
-    if (at_ == end_ || *at_ >= 0x80) [[unlikely]] return long_key(value);
+    if (at_ == end_ || *at_ >= 0x80) [[unlikely]] return apart(&Reader::long_key, value);
     value = *at_++;
     return value >> 3 != 0;
   }
@@ -79,6 +79,16 @@ class Reader {
   }
 
  private:
+  // Calls out of line on copies: what a call knows the address of cannot stay in a register.
+  template <class T>
+  [[gnu::always_inline]] bool apart(bool (Reader::*read)(T&), T& value) {
+    Reader copy = *this;
+    T found = 0;
+    bool fine = (copy.*read)(found);
+    at_ = copy.at_;
+    value = found;
+    return fine;
+  }
   bool advance(size_t n) {
     if (static_cast<size_t>(end_ - at_) < n) return false;
     at_ += n;

@@ -1,6 +1,7 @@
 // What the trades and fees of a batch move, summed up for the ledger.
 #pragma once
 
+#include <array>
 #include <map>
 #include <string>
 #include <utility>
@@ -26,18 +27,22 @@ class Bookings {
     Int256 notional;
   };
 
+  Bookings() = default;
+  Bookings(const Bookings&) = delete;
+  Bookings& operator=(const Bookings&) = delete;
+
   // The next trade. False: it is odd, and so is the batch.
-  bool add(const Trade& e) {
+  [[gnu::always_inline]] bool add(const Trade& e) {
     if (trades_.empty()) first_ = e.trade_id;
     if (!e.trade_id || e.trade_id != first_ + trades_.size()) return false;
     if (e.buy.instrument_id != e.instrument_id || e.sell.instrument_id != e.instrument_id)
       return false;
     trades_.push_back({e.price, e.qty, e.buy.account_id, e.sell.account_id, {}, {}});
     Int256 notional(static_cast<i128>(e.price) * e.qty);
-    Moved& bought = moved_[{e.buy.account_id, e.instrument_id}];
+    Moved& bought = moved_of(e.buy.account_id, e.instrument_id);
     bought.qty += e.qty;
     bought.notional -= notional;
-    Moved& sold = moved_[{e.sell.account_id, e.instrument_id}];
+    Moved& sold = moved_of(e.sell.account_id, e.instrument_id);
     sold.qty -= e.qty;
     sold.notional += notional;
     ++count_;
@@ -71,11 +76,21 @@ class Bookings {
   }
 
  private:
+  using Sums = std::map<std::pair<uint32_t, uint32_t>, Moved>;  // by account and instrument
+
+  Moved& moved_of(uint32_t account_id, uint32_t instrument_id) {
+    Sums::key_type key{account_id, instrument_id};
+    auto*& recent = recent_[(account_id + 17 * instrument_id) % recent_.size()];
+    if (!recent || recent->first != key) recent = &*moved_.try_emplace(key).first;
+    return recent->second;
+  }
+
   uint64_t first_ = 0;
   size_t count_ = 0;
   std::vector<BookedTrade> trades_;
-  std::map<std::pair<uint32_t, uint32_t>, Moved> moved_;       // by account and instrument
-  std::map<std::pair<uint32_t, std::string>, Int256> paid_;    // by account and currency
+  Sums moved_;
+  std::array<Sums::value_type*, 64> recent_{};               // found without a search
+  std::map<std::pair<uint32_t, std::string>, Int256> paid_;  // by account and currency
 };
 
 }  // namespace lockstep

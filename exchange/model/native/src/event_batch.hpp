@@ -31,6 +31,7 @@ class Batch {
     size_t at = kBatchHead;
     while (at < size_) {
       if (size_ - at < kRecordHead) return false;
+      prefetch_ahead(data_ + at);
       size_t length = load<uint16_t>(at);
       if (length < kRecordHead || length > size_ - at || data_[at + 3] != 1) return false;
       if (!visit(Record{data_[at + 2], load<uint32_t>(at + 4), seq, at + kRecordHead, at + length}))
@@ -43,7 +44,7 @@ class Batch {
   // Of a batch whose head holds.
   uint64_t ts_ns() const { return load<uint64_t>(16); }
   template <class T>
-  bool read(const Record& record, T& event) const {
+  [[gnu::flatten, gnu::always_inline]] bool read(const Record& record, T& event) const {
     In in(data_ + record.begin, data_ + record.end);
     return get(in, event) && in.left() == 0;
   }

@@ -20,7 +20,7 @@ class LevelTable {
  public:
   size_t size() const { return levels_.size(); }
 
-  void put(const LevelChanged& e, uint64_t ts_ns, uint64_t seq) {
+  [[gnu::always_inline]] void put(const LevelChanged& e, uint64_t ts_ns, uint64_t seq) {
     if ((levels_.size() + 1) * 2 > slots_.size()) grow();
     size_t at = hash(e) & (slots_.size() - 1);
     for (; slots_[at] != kFree; at = (at + 1) & (slots_.size() - 1)) {

@@ -242,13 +242,34 @@ PyObject* trades_of(const Overview& found) {
   return list.release();
 }
 
+// Lets other threads run Python while a long batch is read; a short one is done sooner than the
+// interpreter is had back.
+class WithoutGil {
+ public:
+  explicit WithoutGil(size_t bytes) : saved_(bytes >= kLongBytes ? PyEval_SaveThread() : nullptr) {}
+  WithoutGil(const WithoutGil&) = delete;
+  WithoutGil& operator=(const WithoutGil&) = delete;
+  ~WithoutGil() {
+    if (saved_) PyEval_RestoreThread(saved_);
+  }
+
+ private:
+  static constexpr size_t kLongBytes = 256 << 10;
+  PyThreadState* saved_;
+};
+
+bool look_over(std::string_view data, Overview& found) {
+  WithoutGil others_run(data.size());
+  Batch batch(data);
+  return batch.each([&](const Record& r) { return found.take(batch, r); });
+}
+
 PyObject* overview(PyObject*, PyObject* raw) {
   std::string_view data;
   if (!bytes(raw, data)) return nullptr;
-  Batch batch(data);
   try {
     Overview found;
-    if (!batch.each([&](const Record& r) { return found.take(batch, r); })) Py_RETURN_NONE;
+    if (!look_over(data, found)) Py_RETURN_NONE;
     std::array<uint8_t, 32> kinds{};
     for (size_t kind = 0; kind < found.kinds.size(); ++kind)
       if (found.kinds[kind]) kinds[kind / 8] |= static_cast<uint8_t>(1u << (kind % 8));

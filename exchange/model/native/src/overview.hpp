@@ -1,7 +1,7 @@
 // What the feeds ask of every batch, found in one pass over its records.
 #pragma once
 
-#include <algorithm>
+#include <array>
 #include <bitset>
 #include <cstdint>
 #include <map>
@@ -19,25 +19,23 @@ class Ids {
  public:
   // Whether it is new.
   bool add(uint32_t id) {
-    if (id == last_ && !ids_.empty()) return false;
-    last_ = id;
-    if (!is_new(id)) return false;
-    ids_.push_back(id);
-    return true;
+    uint64_t& recent = recent_[id % recent_.size()];
+    if (recent == uint64_t{id} + 1) [[likely]] return false;
+    recent = uint64_t{id} + 1;
+    return add_if_new(id);
   }
   auto begin() const { return ids_.begin(); }
   auto end() const { return ids_.end(); }
 
  private:
-  static constexpr size_t kFew = 32;  // faster read through than looked up
-  bool is_new(uint32_t id) {
-    if (ids_.size() < kFew) return std::find(ids_.begin(), ids_.end(), id) == ids_.end();
-    if (seen_.empty()) seen_.insert(ids_.begin(), ids_.end());
-    return seen_.insert(id).second;
+  [[gnu::noinline]] bool add_if_new(uint32_t id) {
+    if (!seen_.insert(id).second) return false;
+    ids_.push_back(id);
+    return true;
   }
   std::vector<uint32_t> ids_;
   std::unordered_set<uint32_t> seen_;
-  uint32_t last_ = 0;
+  std::array<uint64_t, 64> recent_{};  // some of them, plus one, by their last bits
 };
 
 struct FirstTrade {
@@ -58,7 +56,7 @@ class Overview {
   bool is_bookable = true;  // trades and fees fit each other
 
   // The next record. False: bytes that are not such an event, or quantities beyond 64 bits.
-  bool take(const Batch& batch, const Record& r) {
+  [[gnu::always_inline]] bool take(const Batch& batch, const Record& r) {
     kinds.set(static_cast<size_t>(r.kind));
     switch (r.kind) {
       case EventKind::ACCEPTED_: return ++accepted, owned<Accepted>(batch, r);

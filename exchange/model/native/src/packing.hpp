@@ -4,6 +4,7 @@
 // differs is written. Where the processor can, two groups at a time are compared and closed up.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -62,22 +63,39 @@ constexpr Closing make_closing() {
 }
 inline constexpr Closing kClosing = make_closing();
 
-// `before` is as long as `one` at least, and fifteen bytes after both may be read.
-__attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, const uint8_t* before,
+// Writes the lower group of `changed`: its mask, and the bytes that the mask names.
+__attribute__((target("ssse3"))) inline uint8_t* close_up(__m128i changed, uint32_t mask,
+                                                          uint8_t* to) {
+  auto order = _mm_cvtsi64_si128(static_cast<int64_t>(kClosing.order[mask]));
+  *to = static_cast<uint8_t>(mask);
+  _mm_storel_epi64(reinterpret_cast<__m128i*>(to + 1), _mm_shuffle_epi8(changed, order));
+  return to + 1 + kClosing.count[mask];
+}
+
+// Writes two groups, of which the bytes in `wanted` count.
+__attribute__((target("ssse3"))) inline uint8_t* two_groups(__m128i changed, uint32_t wanted,
                                                             uint8_t* to) {
-  for (size_t at = 0; at < one.size; at += 16) {
-    __m128i changed = _mm_xor_si128(load<__m128i>(one.data + at), load<__m128i>(before + at));
-    auto same = static_cast<uint32_t>(_mm_movemask_epi8(_mm_cmpeq_epi8(changed, __m128i{})));
-    size_t left = one.size - at;
-    uint32_t mask = ~same & (left < 16 ? (1u << left) - 1 : 0xffff);
-    for (size_t half = 0; half < 2 && left > 8 * half; ++half) {
-      uint8_t of_group = static_cast<uint8_t>(mask >> 8 * half);
-      auto order = _mm_cvtsi64_si128(static_cast<int64_t>(kClosing.order[of_group]));
-      *to++ = of_group;
-      _mm_storel_epi64(reinterpret_cast<__m128i*>(to), _mm_shuffle_epi8(changed, order));
-      to += kClosing.count[of_group];
-      changed = _mm_srli_si128(changed, 8);
-    }
+  auto same = static_cast<uint32_t>(_mm_movemask_epi8(_mm_cmpeq_epi8(changed, __m128i{})));
+  uint32_t mask = ~same & wanted;
+  return close_up(_mm_srli_si128(changed, 8), mask >> 8, close_up(changed, mask & 0xff, to));
+}
+
+// `before` stands before `one` in one batch, and fifteen bytes after `one` may be read.
+__attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, Stretch before,
+                                                            uint8_t* to) {
+  size_t at = 0;
+  for (size_t both = std::min(one.size, before.size); at + 16 <= both; at += 16) {
+    __m128i other = load<__m128i>(before.data + at);
+    to = two_groups(_mm_xor_si128(load<__m128i>(one.data + at), other), 0xffff, to);
+  }
+  const __m128i places = _mm_setr_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15);
+  for (; at < one.size; at += 16) {  // one of the two ends here, or has ended
+    size_t left = std::min<size_t>(one.size - at, 16);
+    auto its_left = static_cast<char>(std::clamp(before.size, at, at + 16) - at);
+    __m128i other = _mm_and_si128(load<__m128i>(before.data + at),
+                                  _mm_cmplt_epi8(places, _mm_set1_epi8(its_left)));
+    to = two_groups(_mm_xor_si128(load<__m128i>(one.data + at), other), (1u << left) - 1, to);
+    to -= left <= 8;  // there was no second group
   }
   return to;
 }
@@ -107,13 +125,14 @@ inline size_t pack(Stretch batch, uint8_t* to, bool vectors = has_vectors()) {
   for (size_t at = kBatchHead; at < batch.size;) {
     size_t left = batch.size - at;
     if (left < kRecordHead) return 0;
+    prefetch_ahead(batch.data + at);
     Stretch one{batch.data + at, load<uint16_t>(batch.data + at)};
     if (one.size < kRecordHead || one.size > left) return 0;
     Stretch& before = newest[one.data[2]];
     *to++ = one.data[2];
 #if defined(__x86_64__)
-    if (vectors && before.size >= one.size && left >= one.size + 15)
-      to = by_vectors(one, before.data, to);
+    if (vectors && before.data && left >= one.size + 15)
+      to = by_vectors(one, before, to);
     else
 #endif
       to = by_bytes(one, before, to);
