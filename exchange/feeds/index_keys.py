@@ -87,11 +87,14 @@ def accounts_of(event: Event) -> tuple[int, ...]:
 def index_keys(batch: EventBatch) -> IndexKeys:
     """The index keys of a batch (module docstring), in the order of its events."""
     head = batch.head
-    members, trades = batch.overview.concerned
+    concerned = batch.overview.concerned
     keys = [
         (KEY.pack(b"T", instrument_id, trade_id), SEQ_VALUE.pack(seq))
-        for seq, instrument_id, trade_id in trades
+        for seq, instrument_id, trade_id in concerned.trades
     ]
+    members = [(KEY.pack(b"M", member, head.first_seq), b"") for member in concerned.members]
+    if not batch.kinds & (_REVISIONS.mask | _OF_ACCOUNTS.mask):
+        return keys + members
     revised: dict[bytes, bytes] = {}
     for _, _, event in batch.of_kinds(_REVISIONS):
         if isinstance(event, TradeBusted | TradeCorrected):
@@ -101,6 +104,6 @@ def index_keys(batch: EventBatch) -> IndexKeys:
     accounts: dict[int, None] = {}
     for record in batch.of_kinds(_OF_ACCOUNTS):
         accounts.update(dict.fromkeys(accounts_of(record.event)))
-    keys.extend((KEY.pack(b"M", member, head.first_seq), b"") for member in members)
+    keys.extend(members)
     keys.extend((KEY.pack(b"A", account, head.first_seq), b"") for account in accounts)
     return keys

@@ -93,6 +93,8 @@ class TradingStates:
 
     def on_batch(self, batch: EventBatch) -> list[TradingState]:
         """Fold one batch; the states that it changed, by instrument."""
+        if not batch.kinds & _TELLING.mask:
+            return []
         changed: set[int] = set()
         self._command_no = -1
         for seq, command_no, event in batch.of_kinds(_TELLING):

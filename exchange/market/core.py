@@ -322,6 +322,7 @@ class MarketCore:
 
     # Committer thread.
     def _hand_over(self, applied: Applied) -> None:
+        _ = applied.batch.overview  # here its bytes are in the cache, and the event loop goes on
         self._loop.call_soon_threadsafe(self._deliver, applied)
 
     def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:
@@ -351,7 +352,8 @@ class MarketCore:
 
     def _fold(self, applied: Applied) -> None:
         self._feeds.on_batch(applied.batch)
-        self._log.is_read = self._feeds.subscriber_count > 0
+        if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
+            self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it
         self._ledger.on_batch(applied.batch)
         if self._history.is_behind:
             self._loop.create_task(self._release_later(applied), name="release")

@@ -7,6 +7,7 @@ shared because it is the dearest step of the Python path (about 4 us an event).
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import cached_property
 from typing import NamedTuple
 
 from exchange.model import event_scan
@@ -20,21 +21,15 @@ class EventBatch:
         raw: bytes as `Engine.apply` returned them. Decoding raises CodecError lazily.
     """
 
-    __slots__ = ("_by_command", "_events", "_head", "_overview", "raw")
-
     def __init__(self, raw: bytes) -> None:
         self.raw = raw
-        self._head: BatchHead | None = None
         self._events: list[EventRecord] | None = None
-        self._overview: event_scan.Overview | None = None
         self._by_command: dict[int, list[EventRecord]] | None = None
 
-    @property
+    @cached_property
     def head(self) -> BatchHead:
         """Log index, time and sequence numbers."""
-        if self._head is None:
-            self._head = decode_batch_head(self.raw)
-        return self._head
+        return decode_batch_head(self.raw)
 
     @property
     def events(self) -> list[EventRecord]:
@@ -43,12 +38,10 @@ class EventBatch:
             self._events = decode_batch(self.raw)[1]
         return self._events
 
-    @property
+    @cached_property
     def overview(self) -> event_scan.Overview:
         """What the feeds ask of it, told without making events."""
-        if self._overview is None:
-            self._overview = event_scan.overview(self)
-        return self._overview
+        return event_scan.overview(self)
 
     @property
     def kinds(self) -> int:
@@ -57,7 +50,7 @@ class EventBatch:
 
     def of_kinds(self, wanted: event_scan.Kinds) -> list[EventRecord]:
         """The events of the kinds that `event_scan.kinds_of` gave; the others cost nothing."""
-        return event_scan.select(self, wanted) if self.kinds & wanted.mask else []
+        return event_scan.select(self, wanted) if self.overview.kinds & wanted.mask else []
 
     @property
     def by_command(self) -> dict[int, list[EventRecord]]:

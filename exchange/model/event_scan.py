@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from struct import Struct
 from typing import Final, NamedTuple, Protocol, get_args
 
+import msgspec
 import xxhash
 
 from exchange.model.built_from import OLD, is_stale
@@ -81,7 +82,7 @@ class Kinds(NamedTuple):
     mask: int
 
 
-class Tally(NamedTuple):
+class Tally(msgspec.Struct, frozen=True):
     """Counts of order events; `filled`: orders that a trade left nothing of."""
 
     accepted: int
@@ -92,7 +93,7 @@ class Tally(NamedTuple):
     rejected: list[tuple[int, int]]
 
 
-class Concerned(NamedTuple):
+class Concerned(msgspec.Struct, frozen=True):
     """Whom a batch concerns, and where the trades of each instrument begin; as they come.
 
     trades: seq, instrument and trade id of the first one.
@@ -111,7 +112,7 @@ class Moved(NamedTuple):
     notional: int
 
 
-class Booked(NamedTuple):
+class Booked(msgspec.Struct, frozen=True):
     """What the trades and fees of a batch move, summed up.
 
     Attributes:
@@ -130,7 +131,7 @@ class Booked(NamedTuple):
     paid: Sequence[tuple[int, str, int]]
 
 
-class Overview(NamedTuple):
+class Overview(msgspec.Struct, frozen=True):
     """What a batch holds.
 
     Attributes:

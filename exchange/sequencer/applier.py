@@ -11,11 +11,13 @@ which comes the other way, waits for neither.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
-from typing import NamedTuple, TypeVar
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+import msgspec
 
 from exchange.engine.port import Engine
-from exchange.errors import check
+from exchange.errors import InvariantViolation
 from exchange.model.batch import EventBatch
 from exchange.model.codec import BatchStatus
 from exchange.sequencer.ports import ReplicatedLog
@@ -29,7 +31,7 @@ UNDELIVERED_BYTES = 64 << 20
 up is faster than its readers."""
 
 
-class Applied(NamedTuple):
+class Applied(msgspec.Struct, frozen=True):
     """An entry that is committed and applied, with its events."""
 
     draft: Draft
@@ -81,9 +83,10 @@ class Applier:
 
     def release(self, applied: Applied) -> None:
         """An entry was delivered: there is room for the events of another."""
+        if self._is_full():
+            self._released.notify()
         self._undelivered -= 1
         self._undelivered_bytes -= len(applied.batch.raw)
-        self._released.notify()
 
     def hurry(self) -> None:
         """From now on wait for no reader: the node ends."""
@@ -102,39 +105,42 @@ class Applier:
             self._undelivered >= UNDELIVERED_ENTRIES or self._undelivered_bytes >= UNDELIVERED_BYTES
         )
 
-    def apply(self, draft: Draft) -> None:
-        """Apply the next entry and deliver it; waits for readers and queries."""
-        with self._lock:
-            while self._waits and self._is_full():
-                self._released.wait()
-            self._undelivered += 1
-        self._engine_lock.acquire()
-        self.apply_claimed(draft)
+    def apply(self, drafts: Sequence[Draft]) -> None:
+        """Apply the next entries, then deliver them; waits for readers and queries."""
+        while drafts:
+            with self._lock:
+                while self._waits and self._is_full():
+                    self._released.wait()
+                run = drafts[: max(UNDELIVERED_ENTRIES - self._undelivered, 1)]
+                self._undelivered += len(run)
+            self._engine_lock.acquire()
+            self.apply_claimed(run)
+            drafts = drafts[len(run) :]
 
-    def apply_claimed(self, draft: Draft) -> None:
-        """Apply the next entry and deliver it, with the engine in hand; lets go of it."""
+    def apply_claimed(self, drafts: Sequence[Draft]) -> None:
+        """Apply the next entries and deliver them, with the engine in hand; then lets go of it.
+
+        So a query never sees a state whose events were not handed over.
+        """
         try:
-            digest = self._feed(draft)
+            run = list(map(self._feed, drafts))
+            for applied in run:
+                self._deliver(applied)
         finally:
             self._engine_lock.release()
-        self._log.applied(draft.log_index, digest)
+        for applied in run:
+            self._log.applied(applied.draft.log_index, applied.events_digest)
 
-    # Delivered before the engine is let go of: a query never sees a state whose events were not
-    # handed over. Returns the digest of all events.
-    def _feed(self, draft: Draft) -> bytes:
+    def _feed(self, draft: Draft) -> Applied:
         batch = EventBatch(self._engine.apply(draft.entry))
         timer_ns = self._engine.next_timer_ns()
         head = batch.head
-        check(
-            head.status == BatchStatus.APPLIED and head.log_index == draft.log_index,
-            "ENTRY_NOT_APPLIED",
-            log_index=draft.log_index,
-            status=head.status,
-        )
-        digest = self._engine.events_digest()
+        if head.status != BatchStatus.APPLIED or head.log_index != draft.log_index:
+            raise InvariantViolation(
+                "ENTRY_NOT_APPLIED", log_index=draft.log_index, status=head.status
+            )
         with self._lock:
             self.timer_ns = timer_ns
             self.applied_index = draft.log_index
             self._undelivered_bytes += len(batch.raw)
-        self._deliver(Applied(draft, batch, digest))
-        return digest
+        return Applied(draft, batch, self._engine.events_digest())

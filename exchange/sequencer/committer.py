@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, TypeVar
 
 from exchange.engine.port import Engine
@@ -41,6 +41,10 @@ WORKERS = 2
 
 LENT_COMMANDS = 64
 """A thread of the log applies at most so many commands itself: more would keep it from the log."""
+
+RUN_COMMANDS = 64
+"""Entries out of the log are delivered together until they have so many commands. One by one, two
+threads would pass the interpreter to and fro for each."""
 
 STOP_GRACE_S = 3.0
 """How long `stop` waits for what was admitted to be committed; then its outcome is unknown."""
@@ -212,12 +216,11 @@ class Committer:
                     self._writer.take_oldest()
                     self._call_writer()
             if own is not None and own.log_index == index:
-                applier.apply(own)
+                applier.apply((own,))
                 continue
             stop = committed + 1 if own is None else min(committed + 1, own.log_index)
-            for log_index, entry in self._log.scan(index, stop):
-                head = decode_entry_head(entry)
-                applier.apply(Draft(log_index, head.ts_ns, entry, head.command_count, []))
+            for run in _runs(self._log.scan(index, stop)):
+                applier.apply(run)
 
     # Any thread: the log changed. The writer looks itself as soon as its entry is written.
     def _look_again(self) -> None:
@@ -250,7 +253,7 @@ class Committer:
             self._call_writer()
             timer_ns = applier.timer_ns
         try:
-            applier.apply_claimed(own)
+            applier.apply_claimed((own,))
         except BaseException as error:  # outermost: as in `_work`
             self._fail(error)
             return
@@ -273,6 +276,19 @@ class Committer:
         self._is_open = False
         self._applier.hurry()
         self._workers.call_all()
+
+
+def _runs(entries: Iterable[tuple[int, bytes]]) -> Iterator[list[Draft]]:
+    run: list[Draft] = []
+    commands = 0
+    for log_index, entry in entries:
+        head = decode_entry_head(entry)
+        run.append(Draft(log_index, head.ts_ns, entry, head.command_count, []))
+        commands += max(head.command_count, 1)
+        if commands >= RUN_COMMANDS:
+            yield run
+            run, commands = [], 0
+    yield run
 
 
 def _nobody() -> None:

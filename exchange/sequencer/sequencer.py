@@ -11,8 +11,10 @@ admitted submission is in exactly one entry, whole.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import NamedTuple
+
+import msgspec
 
 from exchange.errors import ClientFault, ExchangeError, Overloaded
 from exchange.model.batch import Outcome
@@ -39,7 +41,7 @@ class Bounds(NamedTuple):
     pending_bytes: int = 16 << 20
 
 
-class Submission(NamedTuple):
+class Submission(msgspec.Struct, frozen=True):
     """Command records of one caller that go into one entry together.
 
     One of the two is called once, on the thread that delivers: `done` with what became of them, or
@@ -54,7 +56,7 @@ class Submission(NamedTuple):
     owner: int = 0
 
 
-class Draft(NamedTuple):
+class Draft(msgspec.Struct, frozen=True):
     """An entry of the log, and whose commands it holds from which position on.
 
     `submissions` is empty where the entry came from another node.
@@ -130,7 +132,8 @@ class Sequencer:
         """Take out everything that waits: it was never written."""
         dropped = list(self._waiting)
         self._waiting.clear()
-        self._free(dropped)
+        for submission in dropped:
+            self._free(submission)
         return dropped
 
     def admit(self, submission: Submission) -> None:
@@ -173,17 +176,16 @@ class Sequencer:
             share.bytes += size
         self._waiting.append(submission)
 
-    def _free(self, submissions: Iterable[Submission]) -> None:
-        for submission in submissions:
-            size = len(submission.body)
-            self.pending_commands -= submission.command_count
-            self.pending_bytes -= size
-            if submission.owner:
-                share = self._shares[submission.owner]
-                share.commands -= submission.command_count
-                share.bytes -= size
-                if not share.bytes:
-                    del self._shares[submission.owner]
+    def _free(self, submission: Submission) -> None:
+        size = len(submission.body)
+        self.pending_commands -= submission.command_count
+        self.pending_bytes -= size
+        if submission.owner:
+            share = self._shares[submission.owner]
+            share.commands -= submission.command_count
+            share.bytes -= size
+            if not share.bytes:
+                del self._shares[submission.owner]
 
     def draft(self, now_ns: int, timer_ns: int | None) -> Draft | None:
         """The next entry, or None if nothing waits and no timer is due.
@@ -209,7 +211,7 @@ class Sequencer:
             taken.append((self._waiting.popleft(), count))
             count += head.command_count
             size += len(head.body)
-        body = b"".join(submission.body for submission, _ in taken)
+        body = b"".join([submission.body for submission, _ in taken])
         entry = encode_entry(self._next_index, self.epoch, ts_ns, count, body)
         draft = Draft(self._next_index, ts_ns, entry, count, taken)
         self._next_index += 1
@@ -218,4 +220,5 @@ class Sequencer:
 
     def release(self, draft: Draft) -> None:
         """The submissions of a draft were answered; they no longer count against the bounds."""
-        self._free(submission for submission, _ in draft.submissions)
+        for submission, _ in draft.submissions:
+            self._free(submission)

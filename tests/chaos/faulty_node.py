@@ -45,7 +45,7 @@ def early_answer() -> None:
     def answer_first(self: Committer) -> int | Draft | None:
         work = next_work(self)
         if isinstance(work, Draft):
-            self._applier.apply(work)
+            self._applier.apply([work])
             time.sleep(WRITE_S)
         return work
 
