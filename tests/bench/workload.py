@@ -80,9 +80,11 @@ class PlainWorkload:
         seed: of everything random.
         instruments: from 1.
         resting: orders an instrument before measuring begins, and about that during it.
+        members: who trade, each with one account, in all instruments.
     """
 
-    def __init__(self, seed: int, instruments: int, resting: int) -> None:
+    def __init__(self, seed: int, instruments: int, resting: int, members: int = MEMBERS) -> None:
+        self._members = members
         self._chance = random.Random(seed)
         self._instruments = instruments
         self._resting = resting
@@ -129,13 +131,18 @@ class PlainWorkload:
                 live.drop(order.order_id)
 
     def _reference_data(self) -> list[Command]:
-        made: list[Command] = [CreateMember(f"m{n}", f"m{n}", "op") for n in range(1, MEMBERS + 1)]
+        made: list[Command] = [
+            CreateMember(f"m{n}", f"m{n}", "op") for n in range(1, self._members + 1)
+        ]
         made.extend(
-            CreateInstrument(plain_instrument(f"I{number}"), f"i{number}", "op")
+            CreateInstrument(self._instrument(number), f"i{number}", "op")
             for number in range(1, self._instruments + 1)
         )
         made.append(OpenSession(0, "open", "op"))
         return made
+
+    def _instrument(self, number: int) -> Instrument:
+        return plain_instrument(f"I{number}")
 
     def _next(self) -> Command:
         instrument_id = self._chance.randrange(1, self._instruments + 1)
@@ -158,7 +165,7 @@ class PlainWorkload:
     def _limit(self, instrument_id: int, *, passive: bool) -> NewOrder:
         self._number += 1
         side = self._chance.choice((Side.BUY, Side.SELL))
-        member_id = self._chance.randrange(1, MEMBERS + 1)
+        member_id = self._chance.randrange(1, self._members + 1)
         return NewOrder(
             member_id=member_id,
             account_id=member_id,

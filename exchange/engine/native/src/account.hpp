@@ -8,6 +8,25 @@
 
 namespace lockstep {
 
+struct Stake;  // stakes.hpp
+
+// What lines add to the worth of their account, in cash units of one currency (valuation.hpp).
+struct Sums {
+  Int256 equity, gross, worst, buys, fees, buy_fees;
+  Int256 owed;  // what securities that it owes cost, beyond the buys that are open there
+
+  // One of its parts becomes another.
+  void exchange(const Sums& former, const Sums& now) {
+    equity += now.equity - former.equity;
+    gross += now.gross - former.gross;
+    worst += now.worst - former.worst;
+    buys += now.buys - former.buys;
+    fees += now.fees - former.fees;
+    buy_fees += now.buy_fees - former.buy_fees;
+    owed += now.owed - former.owed;
+  }
+};
+
 // An account in one instrument: position, cost, result, and what its open orders reserve (R8).
 // What an order of a side changes shares a cache line.
 struct alignas(64) Line {
@@ -22,6 +41,7 @@ struct alignas(64) Line {
   bool has_holding = false;
   bool has_reducers = false;  // live reduce-only orders
   uint32_t contingent = 0;    // live contingent orders (R3.5)
+  Stake* stake = nullptr;
 };
 
 // The open orders of an account that came over one session (0 = none).
@@ -35,12 +55,20 @@ struct AccountEntry {
   std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
   uint32_t open_count = 0;
   bool has_limits = false;
+  uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;
+  std::vector<std::pair<uint32_t, Sums>> totals;  // of its stakes, by currency
+  std::vector<Stake*> stale;
   std::vector<std::pair<uint32_t, Int256>> cash;
   std::map<uint32_t, uint64_t> day_trades;
   AccountLimits limits;
   std::string name;
 
+  Sums& total(uint32_t currency) {
+    for (auto& [id, sums] : totals)
+      if (id == currency) return sums;
+    return totals.emplace_back(currency, Sums{}).second;
+  }
   Line* find(uint32_t instrument_id) const {
     return instrument_id - 1 < by_id.size() ? by_id[instrument_id - 1] : nullptr;
   }

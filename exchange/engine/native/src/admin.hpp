@@ -39,6 +39,19 @@ std::pair<Verdict, bool> judge_request(State& s, const Command& c, u128 fingerpr
   return {{known->second.reason, known->second.detail, known->second.target_id}, true};
 }
 
+template <class T, class... Those>
+inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
+
+// Those that come all day tell `Stakes` what they change; any other may change anything.
+template <class Command>
+void take_effect(State& s, Emitter& out, const Command& c) {
+  constexpr bool tells = is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex,
+                                   CreateMember, CreateAccount, SetAccountLimits>;
+  if (!tells) s.stakes.forget();
+  effect(s, out, c);
+  if (!tells) s.stakes.forget();
+}
+
 template <class Command>
 void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, uint32_t owner,
                std::string_view operator_) {
@@ -53,7 +66,7 @@ void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, u
                            operator_, v.detail});
   } else {
     out.emit(AdminAccepted{origin.kind, repeated, v.target_id, c.request_id, operator_});
-    if (!repeated) effect(s, out, c);
+    if (!repeated) take_effect(s, out, c);
   }
   s.remembered_requests.try_emplace(key, RememberedRequest{origin.fingerprint, v.target_id,
                                                            static_cast<uint16_t>(v.reason),

@@ -27,7 +27,7 @@ inline int64_t valued_at(const Listing& l, int side, int64_t price, int64_t stop
 inline bool is_notional_too_large(const Listing& l, int64_t price, int64_t qty) {
   const Instrument& i = l.instrument;
   if (!i.max_order_notional) return false;
-  Int256 value = Int256(static_cast<i128>(price) * qty) * Int256(i.contract_multiplier);
+  Int256 value = product(static_cast<i128>(price) * qty, static_cast<uint64_t>(i.contract_multiplier));
   return value > Int256(i.max_order_notional);
 }
 [[gnu::always_inline]]
@@ -95,7 +95,7 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
       return R::ABOVE_MAX_ORDER_QTY_;
     if (limits->max_order_notional) {
       int64_t price = reach_of(s, l, o, t).worst;
-      if (Int256(static_cast<i128>(price) * o.order_qty) * l.scale >
+      if (product(static_cast<i128>(price) * o.order_qty, l.scale64) >
           Int256(limits->max_order_notional))
         return R::ABOVE_MAX_ORDER_NOTIONAL_;
     }

@@ -9,6 +9,8 @@
 
 namespace lockstep {
 
+struct Stake;  // stakes.hpp
+
 // Prices no further than `bp` basis points from a reference; 0 of either = all prices.
 struct Band {
   int64_t reference = 0;
@@ -59,6 +61,7 @@ struct Listing {
   uint8_t phase = Phase::CLOSED_;
   bool is_special = false;  // has, or had, orders that what others do may set in motion
   bool has_idle = false;    // `idle_reducers` knows any
+  bool is_mark_kept = false;  // `Stakes` wants to hear that `kept_mark` may be out of date
   uint32_t currency_id = 0;
   uint64_t scale64 = 0;
   uint32_t open_count = 0;
@@ -66,6 +69,9 @@ struct Listing {
   Instrument instrument;
   Book book;
   Notes<int64_t> prints;  // trades that the stops have not seen
+  int64_t kept_mark = 0;   // `quoted_mark`, as `marked` were valued at it
+  uint64_t marked_in = 0;  // the era of `Stakes` in which that holds
+  std::vector<Stake*> marked;
   SessionState session;
   Int256 scale;  // cash units per price unit and base unit
   int64_t peg_bid = 0, peg_ask = 0;

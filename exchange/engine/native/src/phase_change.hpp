@@ -64,6 +64,7 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
   else if (previous != Phase::HALTED_)
     session.halted_from = static_cast<uint8_t>(previous);
   l.phase = static_cast<uint8_t>(phase);
+  s.stakes.mark_may_move(l);
   if (phase == Phase::CONTINUOUS_ || previous == Phase::CONTINUOUS_) begin_crossings(s, l);
   park_or_gather(s, l, was_closing);
   out.emit_last(PhaseChanged{l.id(), static_cast<uint8_t>(phase), static_cast<uint8_t>(previous),

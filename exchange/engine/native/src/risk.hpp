@@ -51,27 +51,24 @@ inline bool owes_elsewhere(State& s, uint32_t account_id, uint32_t currency) {
   const AccountLimits* limits = limits_of(s, account_id);
   if (!limits || !limits->account_type) return false;
   bool is_margin = limits->account_type == AccountType::MARGIN_;
-  AccountEntry& a = *s.account(account_id);
-  std::set<uint32_t> others;
-  for (auto& [id, amount] : a.cash) others.insert(id);
-  for (Line* line : a.lines())
-    if (line->qty) others.insert(s.listing(line->instrument_id)->currency_id);
-  others.erase(currency);
-  return std::any_of(others.begin(), others.end(), [&](uint32_t other) {
-    Worth w = appraise(s, account_id, other);
+  auto owes_in = [&](const auto& by_currency) {
+    if (by_currency.first == currency) return false;
+    Worth w = appraise(s, account_id, by_currency.first);
     Int256 required = is_margin ? share(w.gross, margins_bp(*limits).second) : Int256();
     return w.equity < required || (w.cash.negative() && !is_margin);
-  });
+  };
+  const AccountEntry& a = valued(s, account_id);
+  return std::ranges::any_of(a.cash, owes_in) || std::ranges::any_of(a.totals, owes_in);
 }
 
-inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask, const Worth& then,
-                           bool raises) {
+inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask,
+                           const Prospect& then, bool raises) {
   const Change& c = ask.change;
   bool cash = limits.account_type == AccountType::CASH_;
   bool is_margin = limits.account_type == AccountType::MARGIN_;
   Line& line = s.line(ask.account_id, c.instrument_id);
   auto owes = [&] { return owes_elsewhere(s, ask.account_id, ask.listing.currency_id); };
-  bool is_called = s.calls.contains({ask.account_id, ask.listing.currency});
+  bool is_called = !s.calls.empty() && s.calls.contains({ask.account_id, ask.listing.currency});
   if (raises && (is_called || (is_margin && owes())))
     return R::ACCOUNT_IN_MARGIN_CALL_;
   // Losses are on credit too: else a friend could win the limit again and again.
@@ -89,8 +86,7 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
   if (is_margin && raises && then.equity - then.fees < share(then.worst, margins_bp(limits).first))
     return R::INSUFFICIENT_MARGIN_;
   if (limits.concentration_bp && raises &&
-      then.worst_of_one * Int256(kBasisPoints) >
-          then.equity * Int256(static_cast<int64_t>(limits.concentration_bp)))
+      times(then.worst_of_one, kBasisPoints) > times(then.equity, limits.concentration_bp))
     return R::CONCENTRATION_EXCEEDED_;
   if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises) {
     uint64_t count = 0;
@@ -106,11 +102,8 @@ inline Reason refuse_exposure(State& s, const Ask& ask) {
   const AccountLimits* limits = limits_of(s, ask.account_id);
   if (!limits || ask.is_less()) return 0;
   if (Reason r = refuse_position(s, *limits, ask)) return r;
-  uint32_t currency = ask.listing.currency_id;
-  Worth now = appraise(s, ask.account_id, currency);
-  Worth then = appraise(s, ask.account_id, currency, ask.change);
-  bool raises = then.worst > now.worst ||
-                opens(s.line(ask.account_id, ask.change.instrument_id), ask.change);
+  Prospect then = appraise(s, ask.account_id, ask.change);
+  bool raises = then.is_worse || opens(s.line(ask.account_id, ask.change.instrument_id), ask.change);
   return refuse_money(s, *limits, ask, then, raises);
 }
 
@@ -133,7 +126,7 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
     if (twin->side != o.side) twin = nullptr;
   }
   Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
-  Int256 value = worst ? Int256(more.value) * l.scale : kUnknownValue;
+  Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
   Change change{o.instrument_id, o.side, more.qty, value};
   return refuse_exposure(s, {o.member_id, o.account_id, l, o.order_qty, change});
 }
@@ -153,7 +146,8 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   bool is_priced = price && o->ord_type != OrdType::PEGGED_;
   int64_t worst = is_priced ? judged_at(l, o->side, price) : reach_of(s, l, *o, terms).worst;
   i128 whole = static_cast<i128>(worst) * order_qty;
-  if (limits->max_order_notional && Int256(limits->max_order_notional) < Int256(whole) * l.scale &&
+  if (limits->max_order_notional &&
+      Int256(limits->max_order_notional) < product(whole, l.scale64) &&
       whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
   bool moves = price != o->price || terms.stop_price != o->terms().stop_price;
@@ -163,7 +157,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   int64_t qty = std::max<int64_t>(order_qty - o->cum_qty, 0);
   Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()},
                     s.twin_of(o));
-  Int256 value = more.qty > 0 && !worst ? kUnknownValue : Int256(more.value) * l.scale;
+  Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
   Change change{o->instrument_id, o->side, more.qty, value};
   return refuse_exposure(s, {o->member_id, o->account_id, l, order_qty, change});
 }

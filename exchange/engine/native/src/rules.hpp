@@ -51,6 +51,7 @@ inline Verdict judge(State& s, const SetIndex& c) {
 inline void effect(State& s, Emitter& out, const SetIndex& c) {
   Listing& l = *s.listing(c.instrument_id);
   l.last_price = c.price;
+  s.stakes.mark_may_move(l);
   l.session.has_traded = true;
   l.session.late.clear();
   out.emit(IndexChanged{c.instrument_id, c.price});

@@ -9,8 +9,7 @@
 #include <memory>
 #include <set>
 
-#include "account.hpp"
-#include "listing.hpp"
+#include "stakes.hpp"
 #include "timers.hpp"
 #include "trade_log.hpp"
 #include "xxh3.hpp"
@@ -45,6 +44,7 @@ struct State {
   Pool<Order> order_pool{region};
   Pool<Extras> extras_pool{region};
   Pool<Line> line_pool{region};
+  Stakes stakes{region};
 
   std::vector<std::unique_ptr<Listing>> listings;  // [id - 1]
   std::vector<std::unique_ptr<MemberEntry>> members;
@@ -275,6 +275,7 @@ struct State {
     Order* twin = twin_of(o);
     if (!twin) return;
     Line& line = line_of(owner(o), o->instrument_id);
+    stakes.line_changes(owner(o), line);
     i128 qty = sign * std::min(o->leaves_qty, twin->leaves_qty);
     Int256 value = product(sign * std::min(o->open_value(), twin->open_value()), at(o).scale64);
     (o->is_buy() ? line.buy_qty : line.sell_qty) += qty;
@@ -291,6 +292,7 @@ struct State {
     i128 more = static_cast<i128>(qty) * price - static_cast<i128>(former_qty) * former_price;
     if (!more_qty && !more) return;
     Line& line = line_of(owner(o), o->instrument_id);
+    stakes.line_changes(owner(o), line);
     Int256 value = product(more, at(o).scale64);
     if (o->is_buy()) {
       line.buy_qty += more_qty;
@@ -325,6 +327,7 @@ struct State {
   }
   void move_position(uint32_t account_id, Line& line, i128 qty) {
     if (line.has_reducers) moved.push_back({account_id, line.instrument_id});
+    stakes.line_changes(purse(account_id), line);
     line.qty += qty;
   }
   Int256 balance(uint32_t account_id, uint32_t currency) {
@@ -446,6 +449,7 @@ struct State {
   // minute and the orders that these are about, and late requests (R10.1).
   void begin_trading_day(uint64_t ended_ns) {
     ++head.trading_day;
+    stakes.forget();
     forget_risk_of_the_day();
     std::erase_if(remembered_requests, [&](auto& request) {
       bool is_operators = request.first.first == 0;

@@ -1,5 +1,5 @@
 // What an account is worth and what it could come to: marks, equity, worst case, requirements (R8);
-// and the fees it pays. Figures are computed when they are needed; nothing is kept.
+// and the fees it pays. Of the lines of an account only those that changed are valued (stakes.hpp).
 #pragma once
 
 #include "chapters.hpp"
@@ -18,8 +18,9 @@ inline const FeeSchedule* schedule_of(const State& s, uint32_t instrument_id, ui
   return found == s.fees.end() ? nullptr : &found->second;
 }
 inline Int256 fee_of(const Int256& value, int64_t ppm) {
-  if (ppm >= 0) return floor_div(value * Int256(ppm), kFeeScale);
-  return -floor_div(value * Int256(-ppm), kFeeScale);
+  if (!ppm) return {};
+  Int256 fee = floor_div(times(value, static_cast<uint64_t>(std::abs(ppm))), kFeeScale);
+  return ppm > 0 ? fee : -fee;
 }
 inline Int256 fee_of_side(const FeeSchedule* f, const Int256& value, int side, int aggressor) {
   if (!f) return {};
@@ -41,8 +42,9 @@ inline Fees trade_fees(const FeeSchedule* buyer, const FeeSchedule* seller, cons
   }
   return f;
 }
-inline Int256 worst_fee(const FeeSchedule* f, const Int256& value) {
-  return fee_of(value, std::max({f->maker_ppm, f->taker_ppm, f->auction_ppm, int64_t{0}}));
+inline uint32_t worst_fee_ppm(const FeeSchedule* f) {
+  if (!f) return 0;
+  return static_cast<uint32_t>(std::max({f->maker_ppm, f->taker_ppm, f->auction_ppm, int64_t{0}}));
 }
 
 // What an order, or a replace, would add to the open orders of its side.
@@ -56,15 +58,17 @@ struct Change {
 // What an order may come to where nothing says a price: more than anybody has.
 inline const Int256 kUnknownValue = Int256(i128{1} << 80) * Int256(i128{1} << 80);
 
-struct Worth {
-  Int256 cash, equity, gross, worst, worst_of_one, buys, fees, buy_fees;
-  Int256 owed;  // what securities that it owes cost, beyond the buys that are open there
+// An account in one currency; its equity has the cash in it.
+struct Worth : Sums {
+  Int256 cash;
   Int256 reserved() const { return buys + buy_fees; }
 };
 
+inline Int256 at_mark(i128 qty, int64_t mark, const Listing& l) {
+  return times(product(qty, static_cast<uint64_t>(mark)), l.scale64);
+}
 inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
-  if (!mark) return line.cost;
-  return Int256(line.qty) * Int256(mark) * l.scale;
+  return mark ? at_mark(line.qty, mark, l) : line.cost;
 }
 inline Int256 position_value(const Listing& l, const Line& line) {
   return value_at(l.quoted_mark(), l, line);
@@ -79,48 +83,74 @@ inline Int256 side_case(i128 position, const Int256& value, i128 open_qty,
   return open_qty > -position ? open_value : Int256();
 }
 
-inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, const Change& change = {}) {
-  AccountEntry& a = *s.account(account_id);
-  if (change.instrument_id) s.line(account_id, change.instrument_id);
-  Worth w;
-  w.cash = w.equity = s.balance(account_id, currency);
-  for (Line* line : a.lines()) {
-    bool changed = line->instrument_id == change.instrument_id;
-    if (!line->qty && !line->buy_qty && !line->sell_qty && !changed) continue;
-    Listing& l = *s.listing(line->instrument_id);
-    if (l.currency_id != currency) continue;
-    int64_t mark = l.quoted_mark();
-    Int256 value = line->qty ? value_at(mark, l, *line) : Int256();
-    if (l.is_retired()) value = min(value, Int256());  // nobody can sell it: it secures nothing
-    bool is_future = l.is_future();
-    w.equity += is_future && value ? value - line->cost : value;
-    Int256 buys = line->buy_value, sells = line->sell_value;
-    i128 buy_qty = line->buy_qty, sell_qty = line->sell_qty;
-    if (changed) {
-      (change.side == Side::BUY_ ? buys : sells) += change.value;
-      (change.side == Side::BUY_ ? buy_qty : sell_qty) += change.qty;
-    }
-    Int256 sold_at_mark = Int256(sell_qty) * Int256(mark) * l.scale;
-    Int256 worst = max(max(side_case(line->qty, value, buy_qty, buys),
-                           side_case(-line->qty, -value, sell_qty, max(sells, sold_at_mark))),
-                       Int256());
-    if (changed) w.worst_of_one = worst;
-    w.gross += abs(value);
-    w.worst += worst;
-    if (!is_future) w.buys += buys;
-    if (!is_future && line->qty < 0) w.owed += max(-value - buys, Int256());
-    if (const FeeSchedule* f = schedule_of(s, line->instrument_id, a.row.member_id)) {
-      Int256 fee = worst_fee(f, buys);
-      w.buy_fees += fee;
-      w.fees += fee + worst_fee(f, sells);
-    }
+// What a line adds to the worth of its account, or would with a change.
+[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change) {
+  const Line& line = *stake.line;
+  if (!line.qty && !line.buy_qty && !line.sell_qty && !change) return {};
+  if (stake.fee_ppm == Stakes::kFeeUnknown)
+    stake.fee_ppm = worst_fee_ppm(schedule_of(s, l.id(), stake.owner->row.member_id));
+  int64_t mark = s.stakes.mark_for(stake, l);
+  Int256 value = line.qty ? value_at(mark, l, line) : Int256();
+  if (l.is_retired()) value = min(value, Int256());  // nobody can sell it: it secures nothing
+  Int256 buys = line.buy_value, sells = line.sell_value;
+  i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
+  if (change && change->side == Side::BUY_) {
+    buys += change->value;
+    buy_qty += change->qty;
+  } else if (change) {
+    sells += change->value;
+    sell_qty += change->qty;
   }
+  bool is_future = l.is_future();
+  Int256 sold = max(sells, at_mark(sell_qty, mark, l));
+  Int256 worst = max(side_case(line.qty, value, buy_qty, buys),
+                     side_case(-line.qty, -value, sell_qty, sold));
+  Int256 buy_fees = fee_of(buys, stake.fee_ppm);
+  return {.equity = is_future && value ? value - line.cost : value,
+          .gross = abs(value),
+          .worst = max(worst, Int256()),
+          .buys = is_future ? Int256() : buys,
+          .fees = buy_fees + fee_of(sells, stake.fee_ppm),
+          .buy_fees = buy_fees,
+          .owed = !is_future && line.qty < 0 ? max(-value - buys, Int256()) : Int256()};
+}
+
+// An account, with totals that are up to date.
+inline AccountEntry& valued(State& s, uint32_t account_id) {
+  AccountEntry& a = *s.account(account_id);
+  s.stakes.refresh(a, [&](Stake& stake) {
+    Listing& l = s.at(stake.line->instrument_id);
+    Sums now = sums_of(s, stake, l, nullptr);
+    a.total(l.currency_id).exchange(stake.sums, now);
+    stake.sums = now;
+  });
+  return a;
+}
+inline Worth appraise(State& s, uint32_t account_id, uint32_t currency) {
+  Worth w{valued(s, account_id).total(currency), s.balance(account_id, currency)};
+  w.equity += w.cash;
   return w;
+}
+
+// An account as it would be with a change, in the currency of that.
+struct Prospect : Worth {
+  Int256 worst_of_one;  // in the instrument of the change
+  bool is_worse;        // than the worst case without it
+};
+inline Prospect appraise(State& s, uint32_t account_id, const Change& change) {
+  Listing& l = s.at(change.instrument_id);
+  Prospect then{appraise(s, account_id, l.currency_id), {}, false};
+  Stake& stake = s.stakes.of(*s.account(account_id), s.line(account_id, l.id()));
+  Sums changed = sums_of(s, stake, l, &change);
+  then.exchange(stake.sums, changed);
+  then.worst_of_one = changed.worst;
+  then.is_worse = changed.worst > stake.sums.worst;
+  return then;
 }
 
 // `bp` basis points of an amount, rounded up.
 inline Int256 share(const Int256& value, int64_t bp) {
-  return -floor_div(-(value * Int256(bp)), static_cast<u128>(kBasisPoints));
+  return -floor_div(-times(value, static_cast<uint64_t>(bp)), static_cast<u128>(kBasisPoints));
 }
 inline std::pair<int64_t, int64_t> margins_bp(const AccountLimits& l) {
   return {l.initial_margin_bp ? l.initial_margin_bp : 5'000,

@@ -117,6 +117,18 @@ inline Int256 product(i128 a, uint64_t b) {
   return r;
 }
 
+// The product of any number and one of 64 bits: four multiplications instead of ten.
+inline Int256 times(const Int256& a, uint64_t b) {
+  Int256 r;
+  u128 carry = 0;
+  for (int i = 0; i < 4; ++i) {
+    carry += static_cast<u128>(a.w[i]) * b;
+    r.w[i] = static_cast<uint64_t>(carry);
+    carry >>= 64;
+  }
+  return r;
+}
+
 inline Int256 abs(const Int256& v) { return v.negative() ? -v : v; }
 inline const Int256& max(const Int256& a, const Int256& b) { return a < b ? b : a; }
 inline const Int256& min(const Int256& a, const Int256& b) { return b < a ? b : a; }

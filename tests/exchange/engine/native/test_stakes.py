@@ -1,0 +1,58 @@
+"""What the native engine keeps of the worth of accounts is what valuing them anew gives (R8.11).
+
+The reference engine keeps nothing. Events alone would not tell: a sum that is out of date changes
+them only where an order is at the edge of a limit.
+"""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.engine.port import NATIVE, REFERENCE
+from exchange.model.batch import EventBatch
+from exchange.model.event import AdminRejected, Rejected
+from exchange.model.event_scan import kinds_of
+from tests.bench.risk_workload import RiskWorkload
+from tests.exchange.engine.native.operator_desk import MEMBERS
+from tests.exchange.engine.native.test_same_bytes import opened
+from tests.fuzz.steps import Entry
+from tests.in_ci import often
+
+pytestmark = pytest.mark.skipif(
+    NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
+)
+ENTRIES = 300
+
+
+@pytest.mark.parametrize("run", range(often(8, in_ci=24)))
+def test_portfolios_are_the_same_after_every_command(run: int, seed: int) -> None:
+    """The first account is asked for each time, the others now and then: changes pile up there.
+
+    Half of the runs are the same every time.
+    """
+    seed = run + seed * (run % 2)
+    chance = random.Random(seed)
+    twins, course = opened(seed)
+    for _ in range(ENTRIES):
+        entry = course.entry()
+        for records in [(), *((record,) for record in entry.records)]:
+            batch = twins.take(Entry(entry.ts_ns, records))
+            assert batch is not None
+            course.learn(batch)
+            for account_id in (1, chance.randint(2, MEMBERS)):
+                assert twins.native.portfolio(account_id) == twins.reference.portfolio(account_id)
+
+
+def test_accounts_that_only_their_orders_have_valued_are_the_same(seed: int) -> None:
+    """On the tape of the benchmark, in which every setting is taken and no order refused."""
+    tape = RiskWorkload(seed, 12, 10).tape(2_000)
+    native, reference = build_engine(NATIVE), build_engine(REFERENCE)
+    for entry in [*tape.setup, *tape.entries]:
+        batch = EventBatch(native.apply(entry))
+        assert batch.raw == reference.apply(entry)
+        assert not batch.of_kinds(kinds_of(Rejected, AdminRejected))
+    for account in reference.accounts():
+        assert native.portfolio(account.account_id) == reference.portfolio(account.account_id)
