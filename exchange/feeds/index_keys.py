@@ -45,8 +45,6 @@ EXEC_TYPES: dict[type, ExecType] = {
 """FIX 150 of what is told of a trade."""
 
 _REVISIONS = kinds_of(TradeBusted, TradeCorrected)
-_OF_ACCOUNTS = kinds_of(CashAdjusted, PositionAdjusted, VariationSettled)
-"""Events that move an account and concern no member (`members_of`)."""
 
 MOVES = kinds_of(
     *(Trade, TradeBusted, TradeCorrected, TradeFees),
@@ -92,18 +90,12 @@ def index_keys(batch: EventBatch) -> IndexKeys:
         (KEY.pack(b"T", instrument_id, trade_id), SEQ_VALUE.pack(seq))
         for seq, instrument_id, trade_id in concerned.trades
     ]
-    members = [(KEY.pack(b"M", member, head.first_seq), b"") for member in concerned.members]
-    if not batch.kinds & (_REVISIONS.mask | _OF_ACCOUNTS.mask):
-        return keys + members
     revised: dict[bytes, bytes] = {}
     for _, _, event in batch.of_kinds(_REVISIONS):
         if isinstance(event, TradeBusted | TradeCorrected):
             key = KEY.pack(b"R", event.instrument_id, event.trade_id)
             revised[key] = REVISED_VALUE.pack(EXEC_TYPES[type(event)], event.price, event.qty)
     keys.extend(revised.items())
-    accounts: dict[int, None] = {}
-    for record in batch.of_kinds(_OF_ACCOUNTS):
-        accounts.update(dict.fromkeys(accounts_of(record.event)))
-    keys.extend(members)
-    keys.extend((KEY.pack(b"A", account, head.first_seq), b"") for account in accounts)
+    for kind, owners in ((b"M", concerned.members), (b"A", concerned.accounts)):
+        keys += [(KEY.pack(kind, owner, head.first_seq), b"") for owner in owners]
     return keys

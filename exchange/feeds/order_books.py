@@ -8,6 +8,7 @@ that changed, and the whole book once those are too many. What it rebuilds is ex
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from typing import NamedTuple
 
 from exchange.engine.port import DepthView, Engine, LevelView
@@ -21,7 +22,7 @@ from exchange.model.level_notes import ChangedLevel, level_notes
 _LEVELS = kinds_of(LevelChanged)
 
 WAITING_LEVELS_MAX = 16_384
-"""Changed levels that wait to be folded while nobody follows a book: what the first one to look
+"""Changed levels that wait to be folded in books that nobody follows: what the first one to look
 waits for, some 20 ms at most."""
 
 READER_LEVELS_MAX = 4_096
@@ -128,7 +129,7 @@ class OrderBooks:
     """All displayed books. Event loop thread only."""
 
     def __init__(self) -> None:
-        self._books: dict[int, _Book] = {}
+        self._books: defaultdict[int, _Book] = defaultdict(_Book)
         self._readers = Readers[BookSubscription]()
         self._waiting = level_notes()
 
@@ -144,16 +145,21 @@ class OrderBooks:
                 book.asks = {level.price: level for level in depth.asks}
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Take one batch and tell the readers; while there are none, it is folded later."""
+        """Take one batch and tell the readers; books that have none are folded later."""
         if batch.kinds & _LEVELS.mask:
             self._waiting.note(batch)
-            if self._readers or len(self._waiting) > WAITING_LEVELS_MAX:
+            if self._readers:
+                self._put(self._waiting.take_followed())
+            if len(self._waiting) > WAITING_LEVELS_MAX:
                 self._fold()
 
     # A level that changed in many batches is folded once: what makes most of them cheap.
     def _fold(self) -> None:
-        for level in self._waiting.take():
-            book = self._books.setdefault(level.instrument_id, _Book())
+        self._put(self._waiting.take())
+
+    def _put(self, levels: list[ChangedLevel]) -> None:
+        for level in levels:
+            book = self._books[level.instrument_id]
             side = book.side(level.side)
             view = LevelView(level.price, level.qty, level.order_count)
             if level.qty or level.order_count:
@@ -192,11 +198,14 @@ class OrderBooks:
         self._fold()  # what happened before is no news to this reader
         reader = BookSubscription(self, instrument_id)
         self._readers.add(instrument_id, reader)
+        self._waiting.follow(instrument_id, is_followed=True)
         return reader
 
     def forget(self, reader: BookSubscription) -> None:
         """Stop feeding a reader; used by its `close`."""
         self._readers.discard(reader.instrument_id, reader)
+        if reader.instrument_id not in self._readers:
+            self._waiting.follow(reader.instrument_id, is_followed=False)
 
     def close(self) -> None:
         """End all subscriptions (the node stops)."""

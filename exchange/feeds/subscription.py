@@ -17,7 +17,7 @@ T = TypeVar("T")
 EVERY = 0
 """Followed instead of an instrument: all of them, also those to come."""
 
-TAKEN_WEIGHT = 1024
+TAKEN_WEIGHT = 4096
 """What a reader takes at a time. It holds that while its client does not read, and nothing more
 once it was cut."""
 
@@ -122,7 +122,7 @@ class Readers(Generic[S]):
         self._by_id: dict[int, list[S]] = {}
         self.count = 0
 
-    def __contains__(self, followed_id: int) -> bool:
+    def __contains__(self, followed_id: object) -> bool:
         return followed_id in self._by_id
 
     def __bool__(self) -> bool:

@@ -17,10 +17,8 @@ from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of, newest_first
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.excerpt import By, Excerpt, Print, excerpts
 from exchange.model.units import TIMESTAMP_MAX_NS
-
-Print = Trade | TradeBusted | TradeCorrected
 
 _PRINTS = kinds_of(*get_args(Print))
 _TRADES = kinds_of(Trade)
@@ -70,16 +68,16 @@ class TradeSubscription:
         self._turns = turns
         self._feed = feed
         self._history = history
-        self._live = LiveQueue[TradeTick](QUEUE_BOUND)
+        self._live = LiveQueue[Excerpt](QUEUE_BOUND)
         self._live_from = history.last_seq + 1
         self._start_seq = start_seq or self._live_from
         self.told_seq = self._start_seq - 1
 
-    def put(self, tick: TradeTick) -> None:
-        """Queue one live trade."""
-        self._live.put(tick, tick.seq)
+    def put(self, excerpt: Excerpt) -> None:
+        """Queue live trades."""
+        self._live.put(excerpt, excerpt.first_seq, excerpt.count)
 
-    async def history(self) -> AsyncIterator[list[TradeTick]]:
+    async def history(self) -> AsyncIterator[list[Excerpt]]:
         """Trades from start_seq up to the moment of subscription, oldest first, in pages.
 
         A page without trades says that the search goes on: it passes over all other instruments.
@@ -88,7 +86,7 @@ class TradeSubscription:
             async for page in self._turns.pages(self._past()):
                 yield page
 
-    def _past(self) -> Iterator[TradeTick | None]:
+    def _past(self) -> Iterator[Excerpt | None]:
         """What `history` tells; None for each batch that is done."""
         seq = self._start_seq
         while seq < self._live_from:
@@ -96,14 +94,14 @@ class TradeSubscription:
             if not batches:
                 return
             for batch in batches:
-                for tick in ticks(batch, self.instrument_id):
-                    if self._start_seq <= tick.seq < self._live_from:
-                        yield tick
-                seq = batch.head.last_seq + 1
-                self.told_seq = min(seq, self._live_from) - 1
+                if batch.head.first_seq >= self._live_from:
+                    return
+                yield from excerpts(batch, By.INSTRUMENT, (self.instrument_id,), self._start_seq)
+                self.told_seq = batch.head.last_seq
+                seq = self.told_seq + 1
                 yield None
 
-    async def live(self) -> list[TradeTick]:
+    async def live(self) -> list[Excerpt]:
         """Trades that wait, at least one; [] when the feed is closed; SlowReader if cut."""
         return await self._live.get()
 
@@ -123,13 +121,11 @@ class TradeFeed:
 
     def on_batch(self, batch: EventBatch) -> None:
         """Tell the readers; call it after `History.on_batch`."""
-        if not self._readers:
+        if not self._readers or not batch.kinds & _PRINTS.mask:
             return
-        for seq, _, event in batch.of_kinds(_PRINTS):
-            if isinstance(event, Print) and event.instrument_id in self._readers:
-                tick = TradeTick(seq, batch.head.ts_ns, event)  # one, however many wait for it
-                for reader in self._readers.of(event.instrument_id):
-                    reader.put(tick)
+        for excerpt in excerpts(batch, By.INSTRUMENT, self._readers):
+            for reader in self._readers.of(excerpt.owner_id):
+                reader.put(excerpt)
 
     def subscribe(self, instrument_id: int, start_seq: int) -> TradeSubscription:
         """Follow an instrument from `start_seq` (inclusive; 0 = from now); or HistoryGone."""
@@ -195,12 +191,12 @@ class TradeFeed:
         return self._readers.count
 
 
-def ticks(batch: EventBatch, instrument_id: int) -> list[TradeTick]:
-    """The trades of one instrument in a batch, and what was busted or corrected."""
+def ticks(excerpt: Excerpt) -> list[TradeTick]:
+    """The trades in an excerpt, and what was busted or corrected."""
     return [
-        TradeTick(seq, batch.head.ts_ns, event)
-        for seq, _, event in batch.of_kinds(_PRINTS)
-        if isinstance(event, Print) and event.instrument_id == instrument_id
+        TradeTick(seq, excerpt.ts_ns, event)
+        for seq, _, event in excerpt.records
+        if isinstance(event, Print)
     ]
 
 

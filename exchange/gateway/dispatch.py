@@ -168,7 +168,7 @@ class Dispatcher:
         return handle
 
     def _server_stream(
-        self, rpc: Rpc, behaviour: Callable[[Any, Call], AsyncIterator[Message]]
+        self, rpc: Rpc, behaviour: Callable[[Any, Call], AsyncIterator[Message | bytes]]
     ) -> Callable[[bytes, Context], AsyncIterator[bytes]]:
         async def open_stream(call: Call, caller: Caller, raw: bytes) -> AsyncIterator[bytes]:
             request = self._decode(rpc, raw)
@@ -176,7 +176,7 @@ class Dispatcher:
                 messages = behaviour(request, call)
                 try:
                     async for message in messages:
-                        yield message.SerializeToString()
+                        yield message if isinstance(message, bytes) else message.SerializeToString()
                 finally:
                     await _close(messages)
 

@@ -285,7 +285,7 @@ def _market_services(
 ) -> tuple[Bound, ...]:
     bounds = SessionBounds(config.limits.session_commands, config.limits.message_bytes)
     orders = OrderServicer(core, codec, bounds, heartbeat_s=heartbeat_s)
-    market_data = MarketDataServicer(core, heartbeat_s=heartbeat_s)
+    market_data = MarketDataServicer(core, codec, heartbeat_s=heartbeat_s)
     trading, reading = Audience.TRADING, Audience.READING
     references = ReferenceDataServicer(core)
     admin = AdminServicer(core)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from functools import cache
 from typing import NamedTuple
 
 from sortedcontainers import SortedDict
@@ -31,11 +32,10 @@ from exchange.model.risk_event import (
     VariationSettled,
 )
 
-_TRADES = (Trade, TradeFees)
+_TRADES = (Trade, TradeFees, VariationSettled)
 _NEWS = (
     TradeBusted,
     TradeCorrected,
-    VariationSettled,
     CashAdjusted,
     PositionAdjusted,
     InstrumentChanged,
@@ -45,6 +45,8 @@ _TRADING = kinds_of(*_TRADES)
 _OTHERS = kinds_of(*_NEWS)
 _TELLING = kinds_of(*_TRADES, *_NEWS)
 """Events that the books take in; all others are passed over."""
+
+_unit = cache(Unit)
 
 
 class FreshTrade(NamedTuple):
@@ -130,19 +132,24 @@ class Ledger:
         if not batch.kinds & _TRADING.mask:
             return True
         found = batch.overview.booked
-        if found is None or any(row[1] not in self._terms for row in found.moved):
+        if found is None or not self._terms.keys() >= {row[1] for row in found.moved}:
             return False
-        self._told.add(found.first_trade_id, found.fingerprints)
+        if found.fingerprints:
+            self._told.add(found.first_trade_id, found.fingerprints)
         self.transaction_count += found.transactions
+        member = Kind.MEMBER
+        money: defaultdict[tuple[Kind, int, str], int] = defaultdict(int)
         for account_id, instrument_id, qty, notional in found.moved:
-            self._add(LedgerAccount(Kind.MEMBER, account_id, Unit(instrument_id, "")), qty)
+            self._add((member, account_id, _unit(instrument_id, "")), qty)
             currency, scale, is_future = self._terms[instrument_id]
             if not is_future:
-                owner = LedgerAccount(Kind.MEMBER, account_id, Unit(0, currency))
-                self._add(owner, notional * scale)
-        for account_id, currency, amount in found.paid:
-            self._add(LedgerAccount(Kind.MEMBER, account_id, Unit(0, currency)), amount)
-            self._add(LedgerAccount(Kind.FEES, 0, Unit(0, currency)), -amount)
+                money[member, account_id, currency] += notional * scale
+        for house, rows in ((Kind.FEES, found.paid), (Kind.CLEARING, found.varied)):
+            for account_id, currency, amount in rows:
+                money[member, account_id, currency] += amount
+                money[house, 0, currency] -= amount
+        for (kind, account_id, currency), amount in money.items():
+            self._add((kind, account_id, _unit(0, currency)), amount)
         return True
 
     # Later events may be about the trades of this batch too.
@@ -269,15 +276,15 @@ class Ledger:
                 "ledger_balance_as_stated", account_id=account_id, kept=kept, stated=stated
             )
 
-    def _add(self, account: LedgerAccount, amount: int) -> None:
-        owner = account[:2]
+    def _add(self, account: tuple[Kind, int, Unit], amount: int) -> None:
+        owner, unit = account[:2], account[2]
         book = self._books.get(owner)
         if book is None:
             book = self._books[owner] = {}
-        balance = book.get(account.unit, 0) + amount
+        balance = book.get(unit, 0) + amount
         if balance:
-            book[account.unit] = balance
+            book[unit] = balance
             return
-        book.pop(account.unit, None)
+        book.pop(unit, None)
         if not book:
             del self._books[owner]

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from struct import Struct
-from typing import Final, NamedTuple, Protocol, get_args
+from typing import Final, NamedTuple, Protocol
 
 import msgspec
 import xxhash
@@ -35,7 +35,14 @@ from exchange.model.event import (
     Triggered,
 )
 from exchange.model.records import EVENT_KIND, EVENTS
-from exchange.model.risk_event import TradeBusted, TradeCorrected, TradeFees
+from exchange.model.risk_event import (
+    CashAdjusted,
+    PositionAdjusted,
+    TradeBusted,
+    TradeCorrected,
+    TradeFees,
+    VariationSettled,
+)
 
 try:
     from exchange.model.native import _scan
@@ -97,10 +104,12 @@ class Concerned(msgspec.Struct, frozen=True):
     """Whom a batch concerns, and where the trades of each instrument begin; as they come.
 
     trades: seq, instrument and trade id of the first one.
+    accounts: that events move which concern no member: money, deliveries, variation.
     """
 
     members: list[int]
     trades: list[tuple[int, int, int]]
+    accounts: list[int]
 
 
 class Moved(NamedTuple):
@@ -113,15 +122,16 @@ class Moved(NamedTuple):
 
 
 class Booked(msgspec.Struct, frozen=True):
-    """What the trades and fees of a batch move, summed up.
+    """What the trades, fees and variation of a batch move, summed up.
 
     Attributes:
         first_trade_id: of its trades, whose ids count up by one; 0 = there is none.
-        transactions: trades and fees, counted.
+        transactions: all three, counted.
         fingerprints: of its trades in order, with their fees (`trade_fingerprint`); u64 each,
             little-endian.
         moved: by account and instrument, as tuples.
         paid: (account_id, currency, amount) of the fees, negative where the account paid.
+        varied: the same of variation.
     """
 
     first_trade_id: int
@@ -129,6 +139,7 @@ class Booked(msgspec.Struct, frozen=True):
     fingerprints: bytes
     moved: Sequence[tuple[int, int, int, int]]
     paid: Sequence[tuple[int, str, int]]
+    varied: Sequence[tuple[int, str, int]]
 
 
 class Overview(msgspec.Struct, frozen=True):
@@ -154,36 +165,27 @@ def kinds_of(*events: type) -> Kinds:
     )
 
 
-OF_MEMBERS: Final = kinds_of(*get_args(_OfTwo | _OfOwner | _OfSender))
-"""The events of which `members_of` names somebody."""
-
-
 def overview(batch: Events) -> Overview:
     """What the feeds ask of every batch; `EventBatch.overview` keeps it."""
     found = _scan.overview(batch.raw) if NATIVE_SCAN else None
     if found is None:
         return overview_plain(batch)
-    kinds, counts, members, trades, sums = found
+    kinds, counts, concerned, sums = found
     return Overview(
         int.from_bytes(kinds, "little"),
         Tally(*counts),
-        Concerned(members, trades),
+        Concerned(*concerned),
         Booked(*sums) if sums else None,
     )
 
 
 def select(batch: Events, wanted: Kinds) -> list[EventRecord]:
     """The events of the wanted kinds, in order."""
-    return list(each(batch, wanted))
-
-
-def each(batch: Events, wanted: Kinds) -> Iterator[EventRecord]:
-    """As `select`, but an event is made when it is asked for: an entry may hold a million."""
-    return _made(batch, wanted, 1)
+    return list(_made(batch, wanted, 1))
 
 
 def newest_first(batch: Events, wanted: Kinds) -> Iterator[EventRecord]:
-    """As `each`, backwards."""
+    """As `select`, backwards, each made when it is asked for: an entry may hold a million."""
     return _made(batch, wanted, -1)
 
 
@@ -259,18 +261,22 @@ def _tally(batch: Events) -> Tally:
 
 def _concerned(batch: Events) -> Concerned:
     members: dict[int, None] = {}
+    accounts: dict[int, None] = {}
     trades: dict[int, tuple[int, int, int]] = {}
     for seq, _, event in batch.events:
         members.update(dict.fromkeys(members_of(event)))
         if type(event) is Trade:
             trades.setdefault(event.instrument_id, (seq, event.instrument_id, event.trade_id))
-    return Concerned(list(members), list(trades.values()))
+        elif isinstance(event, CashAdjusted | PositionAdjusted | VariationSettled):
+            accounts[event.account_id] = None
+    return Concerned(list(members), list(trades.values()), list(accounts))
 
 
 def _booked(batch: Events) -> Booked | None:
     trades: dict[int, tuple[int, int, tuple[int, int], tuple[int, int]]] = {}
     moved: dict[tuple[int, int], list[int]] = {}
     paid: dict[tuple[int, str], int] = {}
+    varied: Counter[tuple[int, str]] = Counter()
     first = count = 0
     for _, _, event in batch.events:
         match event:
@@ -293,6 +299,8 @@ def _booked(batch: Events) -> Booked | None:
                 trades[number] = *trades[number][:2], accounts, fees
                 for account, fee in zip(accounts, fees, strict=True):
                     paid[account, currency] = paid.get((account, currency), 0) - fee
+            case VariationSettled():
+                varied[event.account_id, event.currency] += event.amount
             case _:
                 continue
         count += 1
@@ -303,4 +311,5 @@ def _booked(batch: Events) -> Booked | None:
         prints,
         [(*whose, qty, notional) for whose, (qty, notional) in sorted(moved.items())],
         [(*whose, amount) for whose, amount in sorted(paid.items())],
+        [(*whose, amount) for whose, amount in sorted(varied.items())],
     )

@@ -35,13 +35,19 @@ class LevelNotes(Protocol):
     """The table; one thread."""
 
     def __len__(self) -> int:
-        """How many levels have changed."""
+        """How many levels `take` would give."""
+
+    def follow(self, instrument_id: int, *, is_followed: bool) -> None:
+        """Keep the levels of an instrument apart from now on, or no longer; none may be noted."""
+
+    def take_followed(self) -> list[ChangedLevel]:
+        """As `take`, of the instruments that are followed."""
 
     def note(self, batch: Events) -> None:
         """Note the levels of the next batch. Raises CodecError, and is of no use then."""
 
     def take(self) -> list[ChangedLevel]:
-        """The levels that changed since the last call, by seq; nothing is noted any more."""
+        """The other levels that changed since the last call, by seq; they are noted no more."""
 
 
 class PlainLevelNotes:
@@ -49,10 +55,21 @@ class PlainLevelNotes:
 
     def __init__(self) -> None:
         self._found: dict[tuple[int, int, int], ChangedLevel] = {}
+        self._followed: dict[tuple[int, int, int], ChangedLevel] = {}
+        self._followed_ids: dict[int, bool] = {}
 
     def __len__(self) -> int:
         """As LevelNotes."""
         return len(self._found)
+
+    def follow(self, instrument_id: int, *, is_followed: bool) -> None:
+        """As LevelNotes."""
+        self._followed_ids[instrument_id] = is_followed
+
+    def take_followed(self) -> list[ChangedLevel]:
+        """As LevelNotes."""
+        found, self._followed = self._followed, {}
+        return list(found.values())
 
     def note(self, batch: Events) -> None:
         """As LevelNotes."""
@@ -60,9 +77,10 @@ class PlainLevelNotes:
         for seq, _, event in batch.events:
             if type(event) is LevelChanged:
                 key = (event.instrument_id, event.side, event.price)
-                repeated = self._found.pop(key, None) is not None  # popped: the newest stands last
+                found = self._followed if self._followed_ids.get(key[0]) else self._found
+                repeated = found.pop(key, None) is not None  # popped: the newest stands last
                 values = (event.qty, event.order_count, repeated)
-                self._found[key] = ChangedLevel(ts_ns, seq, *key, *values)
+                found[key] = ChangedLevel(ts_ns, seq, *key, *values)
 
     def take(self) -> list[ChangedLevel]:
         """As LevelNotes."""
@@ -81,6 +99,14 @@ class NativeLevelNotes:
     def __len__(self) -> int:
         """As LevelNotes."""
         return self._notes.count()
+
+    def follow(self, instrument_id: int, *, is_followed: bool) -> None:
+        """As LevelNotes."""
+        self._notes.follow(instrument_id, is_followed)
+
+    def take_followed(self) -> list[ChangedLevel]:
+        """As LevelNotes."""
+        return [ChangedLevel(*row) for row in self._notes.take_followed()]
 
     def note(self, batch: Events) -> None:
         """As LevelNotes."""

@@ -25,6 +25,7 @@ TESTS = (
     "tests/exchange/engine/native",
     "tests/exchange/gateway/native",
     "tests/exchange/model/test_event_scan.py",
+    "tests/exchange/model/test_packed_batch.py",
     "tests/golden/test_golden_session.py",
 )
 LEFT_OUT = ("tests/exchange/engine/native/test_layouts.py",)

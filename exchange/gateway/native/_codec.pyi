@@ -21,3 +21,9 @@ class Codec:
         reports_max: int,
         /,
     ) -> list[bytes] | None: ...
+    def executions(
+        self, raw: bytes, member_id: int, log_index: int, ts_ns: int, /
+    ) -> bytes | None: ...
+    def trades(
+        self, raw: bytes, instrument_id: int, log_index: int, ts_ns: int, /
+    ) -> bytes | None: ...

@@ -24,6 +24,7 @@ from exchange.gateway.session.order_codec import (
 from exchange.gateway.translate.field_checks import check_count
 from exchange.gateway.translate.orders import order_command
 from exchange.model.batch import Outcome
+from exchange.model.excerpt import Excerpt
 from exchange.model.instrument import Instrument
 from exchange.model.reject import TEXT
 
@@ -34,6 +35,7 @@ class NativeOrderCodec:
     """As OrderCodec; beside names and the newest batches it keeps nothing between calls."""
 
     name = NATIVE
+    events_per_message = REPORTS_MAX // 2  # a trade with oneself has two reports
 
     def __init__(self) -> None:
         self._python = PythonOrderCodec()
@@ -101,6 +103,20 @@ class NativeOrderCodec:
                 reports_max=reports_max,
             )
         return parts
+
+    def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """As OrderCodec.executions."""
+        self._learn(directory)
+        part = self._codec.executions(
+            excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns
+        )
+        return self._python.executions(excerpt, directory) if part is None else part
+
+    def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """As OrderCodec.trades."""
+        self._learn(directory)
+        part = self._codec.trades(excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
+        return self._python.trades(excerpt, directory) if part is None else part
 
     def _learn(self, directory: Directory) -> None:
         if directory is not self._directory:

@@ -3,8 +3,9 @@
 | file                                              | of                                         |
 |---------------------------------------------------|--------------------------------------------|
 | order_servicer, order_queries, order_scan,        | OrderService                               |
-| position_scan, execution_stream                   |                                            |
-| market_data_servicer, trading_status, live_reader | MarketDataService                          |
+| position_scan                                     |                                            |
+| market_data_servicer, trading_status              | MarketDataService                          |
+| excerpt_stream, live_reader                       | the streams of both                        |
 | admin_servicer, market_control, auction_control   | AdminService                               |
 | risk_servicer                                     | RiskService                                |
 | admin_desk                                        | an operator's command, for both of them    |

@@ -7,37 +7,40 @@ resume from. Needs no principal.
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Sequence
 
-from exchange.api.v1 import common_pb2
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.engine.port import LevelView
 from exchange.feeds.order_books import BookUpdate
-from exchange.feeds.trades import TRADE_ID_MAX, TradeTick
+from exchange.feeds.trades import TRADE_ID_MAX
 from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.excerpt_stream import ExcerptStream
 from exchange.gateway.services.live_reader import Idle, next_or_idle
 from exchange.gateway.services.trading_status import TradingStatusQueries, status_message
+from exchange.gateway.session.order_codec import OrderCodec
 from exchange.gateway.translate.api_enum import api_enum
 from exchange.gateway.translate.field_checks import at_most
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.named import named_instrument
 from exchange.gateway.translate.page_token import decode_page_token, encode_page_token, page_size
-from exchange.model.dark import is_dark
+from exchange.gateway.translate.trades import trade_message
 from exchange.model.enums import Side
-from exchange.model.event import Trade
 from exchange.model.instrument import Instrument
-from exchange.model.units import NS_PER_S
 
 DEPTH_MAX = 1000
-TRADES_PER_MESSAGE = 256
-"""Some 4 ms of writing, for which everybody else's orders wait."""
 
 NO_UPDATE = None
 
 
 class MarketDataServicer(TradingStatusQueries):
     """Answers MarketDataService."""
+
+    def __init__(self, core: Core, codec: OrderCodec, *, heartbeat_s: float) -> None:
+        super().__init__(core, heartbeat_s=heartbeat_s)
+        self._trades = ExcerptStream(
+            core, pb.SubscribeTradesResponse, codec.trades, codec.events_per_message, heartbeat_s
+        )
 
     async def GetOrderBook(
         self, request: pb.GetOrderBookRequest, call: Call
@@ -80,46 +83,12 @@ class MarketDataServicer(TradingStatusQueries):
         finally:
             subscription.close()
 
-    async def SubscribeTrades(
+    def SubscribeTrades(
         self, request: pb.SubscribeTradesRequest, call: Call
-    ) -> AsyncIterator[pb.SubscribeTradesResponse]:
+    ) -> AsyncIterator[bytes]:
         """Trades in order of seq; SLOW_READER or SEQ_NOT_AVAILABLE end it."""
-        core = self._core
-        instrument = self._instrument(request.symbol)
-        subscribed_at = core.last_seq
-        subscription = core.feeds.trades.subscribe(instrument.instrument_id, request.start_seq)
-        try:
-            told = request.start_seq - 1 if request.start_seq else subscribed_at
-            yield self._trades(instrument, [], told)
-            loop = asyncio.get_running_loop()
-            said_at = loop.time()
-            async for page in subscription.history():
-                for message in self._trade_messages(instrument, page):
-                    yield message
-                if page:
-                    said_at = loop.time()
-                elif loop.time() - said_at > self._heartbeat_s:
-                    message = self._trades(instrument, [], subscription.told_seq)
-                    message.heartbeat = True
-                    yield message
-                    said_at = loop.time()
-            if told < subscribed_at:
-                yield self._trades(instrument, [], subscribed_at)
-            while True:
-                got = await next_or_idle(
-                    subscription.live, lambda: core.last_seq, self._heartbeat_s
-                )
-                if isinstance(got, Idle):
-                    message = self._trades(instrument, [], got.seq)
-                    message.heartbeat = True
-                    yield message
-                    continue
-                if not got:
-                    raise call.end_of_stream()
-                for message in self._trade_messages(instrument, got):
-                    yield message
-        finally:
-            subscription.close()
+        instrument_id = self._instrument(request.symbol).instrument_id
+        return self._trades.tell(self._core.feeds.trades, instrument_id, request.start_seq, call)
 
     async def ListTrades(self, request: pb.ListTradesRequest, call: Call) -> pb.ListTradesResponse:
         """Trades newest first, page by page."""
@@ -133,7 +102,7 @@ class MarketDataServicer(TradingStatusQueries):
         return pb.ListTradesResponse(
             header=response_header(self._core),
             trades=await self._core.feeds.turns.read(
-                _trade(instrument, tick) for tick in found[:size]
+                trade_message(instrument.symbol, tick) for tick in found[:size]
             ),
             next_page_token=token,
         )
@@ -171,40 +140,6 @@ class MarketDataServicer(TradingStatusQueries):
                     side=api_enum(side), price=price, qty=qty, order_count=order_count
                 )
 
-    # One at a time, so that other calls get their turn.
-    def _trade_messages(
-        self, instrument: Instrument, ticks: Sequence[TradeTick]
-    ) -> Iterator[pb.SubscribeTradesResponse]:
-        for start in range(0, len(ticks), TRADES_PER_MESSAGE):
-            yield self._trades(instrument, ticks[start : start + TRADES_PER_MESSAGE])
-
-    def _trades(
-        self, instrument: Instrument, ticks: Sequence[TradeTick], seq: int = 0
-    ) -> pb.SubscribeTradesResponse:
-        return pb.SubscribeTradesResponse(
-            header=response_header(self._core),
-            trades=[_trade(instrument, tick) for tick in ticks],
-            seq=ticks[-1].seq if ticks else seq,
-        )
-
 
 def _levels(levels: Sequence[LevelView]) -> list[pb.PriceLevel]:
     return [pb.PriceLevel(price=p, qty=q, order_count=n) for p, q, n in levels]
-
-
-def _trade(instrument: Instrument, tick: TradeTick) -> pb.Trade:
-    now = tick.revision or tick.trade
-    trade = pb.Trade(
-        trade_id=tick.trade.trade_id,
-        seq=tick.seq,
-        symbol=instrument.symbol,
-        price=now.price,
-        qty=now.qty,
-        exec_type=api_enum(tick.exec_type),
-    )
-    if isinstance(tick.trade, Trade):
-        trade.aggressor = api_enum(tick.trade.aggressor)
-    if is_dark(tick.trade.buy.flags):
-        trade.book = common_pb2.BOOK_KIND_DARK
-    trade.transact_time.seconds, trade.transact_time.nanos = divmod(tick.ts_ns, NS_PER_S)
-    return trade

@@ -1,7 +1,7 @@
 """OrderService: order entry one by one, and the order session.
 
-Room: one method per RPC that changes orders; queries and streams of a member are mixed in from
-`order_queries.py` and `execution_stream.py`. No rule of the market lives here.
+Room: one method per RPC that changes orders, and the stream of what becomes of them; queries of a
+member are mixed in from `order_queries.py`. No rule of the market lives here.
 """
 
 from __future__ import annotations
@@ -11,15 +11,15 @@ from typing import NamedTuple
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import ResponseHeader
-from exchange.gateway.access.principal import member_id_of
+from exchange.gateway.access.principal import EVERY_MEMBER, member_id_of, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.execution_stream import ExecutionStream
+from exchange.gateway.services.excerpt_stream import ExcerptStream
 from exchange.gateway.services.order_queries import OrderQueries
 from exchange.gateway.session.order_codec import OrderCodec, SessionMessage
 from exchange.gateway.session.order_session import RESPONSE_BYTES_MAX, OrderSession
 from exchange.gateway.session.session_machine import SessionMachine
-from exchange.gateway.translate.field_checks import required_message
+from exchange.gateway.translate.field_checks import fault, required_message
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.orders import (
     OrderEntry,
@@ -41,14 +41,20 @@ class SessionBounds(NamedTuple):
     message_bytes_max: int
 
 
-class OrderServicer(OrderQueries, ExecutionStream):
+class OrderServicer(OrderQueries):
     """Answers OrderService."""
 
     def __init__(
         self, core: Core, codec: OrderCodec, bounds: SessionBounds, *, heartbeat_s: float
     ) -> None:
-        OrderQueries.__init__(self, core)
-        ExecutionStream.__init__(self, core, heartbeat_s=heartbeat_s)
+        super().__init__(core)
+        self._executions = ExcerptStream(
+            core,
+            pb.SubscribeExecutionsResponse,
+            codec.executions,
+            codec.events_per_message,
+            heartbeat_s,
+        )
         self._codec = codec
         self._bounds = bounds
 
@@ -102,22 +108,24 @@ class OrderServicer(OrderQueries, ExecutionStream):
             omitted_count=result.omitted_count,
         )
 
-    async def OrderSession(
-        self, messages: AsyncIterator[bytes], call: Call
-    ) -> AsyncIterator[bytes]:
+    def OrderSession(self, messages: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """Order entry with many commands a message; bytes in, bytes out."""
         member_id = member_id_of(call.principal, self._core.directory)
         machine = SessionMachine(
             commands_max=self._bounds.commands_max,
             message_bytes_max=self._bounds.message_bytes_max,
         )
-        session = OrderSession(self._core, self._codec, machine, call, member_id)
-        responses = session.run(messages)
-        try:
-            async for response in responses:
-                yield response
-        finally:
-            await responses.aclose()
+        return OrderSession(self._core, self._codec, machine, call, member_id).run(messages)
+
+    def SubscribeExecutions(
+        self, request: pb.SubscribeExecutionsRequest, call: Call
+    ) -> AsyncIterator[bytes]:
+        """Reports of one member in order of exec_id; SLOW_READER or SEQ_NOT_AVAILABLE end it."""
+        core = self._core
+        member_id = readable_member_id(call.principal, request.member, core.directory)
+        if member_id == EVERY_MEMBER:
+            raise fault("member", "an operator names whose executions")
+        return self._executions.tell(core.feeds.executions, member_id, request.start_seq, call)
 
     # The codec writes the answer, as that of a session of one command: it bounds the reports, and
     # a mass cancel may cause a hundred thousand.

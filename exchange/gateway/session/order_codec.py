@@ -1,4 +1,4 @@
-"""The codec of the order session: raw gRPC bytes <-> command records and event batches.
+"""The codec of order sessions and streams: raw gRPC bytes <-> command records and events.
 
 Room: the port `OrderCodec` and its implementation on the generated protobuf classes. A session
 message is handed over as it came and the answer is given as it goes, so that a codec in native code
@@ -17,14 +17,18 @@ from typing import NamedTuple, Protocol
 from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse
 from exchange.errors import ClientFault
 from exchange.feeds.directory import Directory
+from exchange.feeds.trades import ticks
 from exchange.gateway.session.command_count import check_command_count
 from exchange.gateway.translate.field_checks import check_count, malformed
 from exchange.gateway.translate.orders import order_command
 from exchange.gateway.translate.reports import Reporter
+from exchange.gateway.translate.trades import trade_message
 from exchange.model.batch import Outcome
 from exchange.model.codec import EventRecord, encode_command
+from exchange.model.excerpt import EXCERPT_EVENTS, Excerpt
 
 PYTHON, NATIVE = "python", "native"
 UNBOUNDED = (1 << 32) - 1
@@ -71,6 +75,10 @@ class OrderCodec(Protocol):
     def name(self) -> str:
         """As GetStatus shows it."""
 
+    @property
+    def events_per_message(self) -> int:
+        """Of a stream: what clients take, and is written in 4 ms, for which all orders wait."""
+
     def decode(
         self,
         raw: bytes,
@@ -110,11 +118,18 @@ class OrderCodec(Protocol):
             reports_max: reports of one result, 1 or more.
         """
 
+    def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """A member's events as a serialized part of a SubscribeExecutionsResponse."""
+
+    def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """An instrument's trades as a serialized part of a SubscribeTradesResponse."""
+
 
 class PythonOrderCodec:
     """The codec on the generated protobuf classes."""
 
     name = PYTHON
+    events_per_message = EXCERPT_EVENTS
 
     def decode(
         self,
@@ -191,6 +206,24 @@ class PythonOrderCodec:
         if response.results:
             parts.append(response.SerializeToString())
         return parts
+
+    def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """As OrderCodec.executions."""
+        reporter, part = Reporter(directory), pb.SubscribeExecutionsResponse()
+        for record in excerpt.records:
+            place = (record, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
+            report = reporter.mass_cancel_report(*place)
+            if report is not None:
+                part.mass_cancel_reports.append(report)
+            else:
+                part.reports.extend(reporter.reports(*place))
+        return part.SerializeToString()
+
+    def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
+        """As OrderCodec.trades."""
+        symbol = directory.symbol(excerpt.owner_id)
+        trades = [trade_message(symbol, tick) for tick in ticks(excerpt)]
+        return SubscribeTradesResponse(trades=trades).SerializeToString()
 
 
 class _ResultWriter:

@@ -5,6 +5,6 @@
 | orders, admin, risk                               | commands and settings                      |
 | field_checks, named, unknown_id, money, api_enum  | their fields                               |
 | page_token                                        | lists, page by page                        |
-| reports, admin_outcome, header                    | what is in the answers                     |
+| reports, trades, admin_outcome, header            | what is in the answers                     |
 | status, wrong_phase                               | errors, by name                            |
 """

@@ -1,19 +1,32 @@
+from collections.abc import Container
 from typing import TypeAlias
 
 SOURCES_ID: str
 
 _Tally: TypeAlias = tuple[int, int, int, int, int, list[tuple[int, int]]]
-_Booked: TypeAlias = tuple[
-    int, int, bytes, list[tuple[int, int, int, int]], list[tuple[int, str, int]]
-]
-_Overview: TypeAlias = tuple[bytes, _Tally, list[int], list[tuple[int, int, int]], _Booked | None]
+_Money: TypeAlias = list[tuple[int, str, int]]
+_Booked: TypeAlias = tuple[int, int, bytes, list[tuple[int, int, int, int]], _Money, _Money]
+_Concerned: TypeAlias = tuple[list[int], list[tuple[int, int, int]], list[int]]
+_Overview: TypeAlias = tuple[bytes, _Tally, _Concerned, _Booked | None]
+_Level: TypeAlias = tuple[int, int, int, int, int, int, int, bool]
 
 def overview(raw: bytes, /) -> _Overview | None: ...
 def select(raw: bytes, wanted: bytes, /) -> list[tuple[int, int, int, int, int]] | None: ...
+def excerpts(
+    raw: bytes,
+    stretch: tuple[int, int, int],
+    by: int,
+    wanted: Container[int],
+    from_seq: int,
+    most: int,
+    /,
+) -> tuple[int, list[tuple[int, int, int, int, bytes]]] | None: ...
 def pack(raw: bytes, /) -> bytes | None: ...
 def unpack(stored: bytes, /) -> bytes | None: ...
 
 class Levels:
     def note(self, raw: bytes, /) -> bool: ...
-    def take(self) -> list[tuple[int, int, int, int, int, int, int, bool]]: ...
+    def follow(self, instrument_id: int, is_followed: bool, /) -> None: ...
+    def take_followed(self) -> list[_Level]: ...
+    def take(self) -> list[_Level]: ...
     def count(self) -> int: ...

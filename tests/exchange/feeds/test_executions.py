@@ -15,6 +15,7 @@ from exchange.feeds.executions import ExecutionFeed, ExecutionSubscription
 from exchange.feeds.history import History
 from exchange.feeds.subscription import HistoryGone, SlowReader
 from exchange.feeds.turns import Turns
+from exchange.model import excerpt
 from exchange.model.codec import EventRecord
 from exchange.model.command import Command
 from exchange.model.risk_command import BustTrade, CorrectTrade
@@ -134,7 +135,8 @@ def test_whatever_the_interleaving_each_reader_gets_exactly_its_events(
         mock.patch.object(executions, "PAGE", page),
         mock.patch.object(executions, "QUEUE_EVENTS", bound),
         mock.patch.object(executions, "LARGE_EVENTS", large),
-        mock.patch.object(executions, "PART_EVENTS", page),
+        mock.patch.object(excerpt, "EXCERPT_EVENTS", page),
+        mock.patch.object(excerpt, "STRETCH_EVENTS", 2 * bound),
     ):
         asyncio.run(play())
 

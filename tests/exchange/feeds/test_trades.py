@@ -17,12 +17,13 @@ from exchange.feeds.history import History
 from exchange.feeds.index_keys import KEY, SEQ_VALUE, Revision, index_keys
 from exchange.feeds.ports import IndexKeys
 from exchange.feeds.subscription import HistoryGone, SlowReader
-from exchange.feeds.trades import Print, TradeFeed, TradeSubscription, TradeTick
+from exchange.feeds.trades import TradeFeed, TradeSubscription, TradeTick, ticks
 from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 from exchange.model.command import Command
 from exchange.model.enums import ExecType
 from exchange.model.event import Trade
+from exchange.model.excerpt import Excerpt, Print
 from exchange.model.risk_command import BustTrade, CorrectTrade
 from tests.exchange.feeds.market_run import Entries, MarketRun, memory_history, trading
 from tests.recorder import buy, sell
@@ -55,12 +56,17 @@ class Rig:
         ]
 
 
+def ticks_of(found: list[Excerpt]) -> list[TradeTick]:
+    """The trades in excerpts."""
+    return [tick for excerpt in found for tick in ticks(excerpt)]
+
+
 async def drained(subscription: TradeSubscription) -> list[TradeTick]:
     """All that a subscription gives: its past, then what waits."""
-    seen = [tick async for page in subscription.history() for tick in page]
+    seen = [tick async for page in subscription.history() for tick in ticks_of(page)]
     try:
         async with asyncio.timeout(0):
-            seen += await subscription.live()
+            seen += ticks_of(await subscription.live())
     except TimeoutError:
         return seen
     return seen
@@ -160,7 +166,10 @@ async def test_a_bust_and_corrections_are_on_the_tape_and_marked_in_pages() -> N
     rig.send(CorrectTrade(1, 0, 5, "r1", "op", "typo"), CorrectTrade(1, 0, 10, "r2", "op", "typo"))
     rig.send(BustTrade(3, "r3", "op", "error"))
 
-    told = [(tick.exec_type, tick.trade.trade_id, tick.trade.qty) for tick in await reader.live()]
+    told = [
+        (tick.exec_type, tick.trade.trade_id, tick.trade.qty)
+        for tick in ticks_of(await reader.live())
+    ]
     assert told == [(CORRECTED, 1, 5), (CORRECTED, 1, 10), (BUSTED, 3, 10)]
     found = await rig.feed.newest(1, 2)
     assert [(tick.exec_type, tick.revision) for tick in found] == [
@@ -210,10 +219,10 @@ async def test_a_slow_reader_is_cut_and_told_where_to_resume() -> None:
     for number in range(5):
         rig.send(buy(1, f"a{number}", 10, 1000), sell(2, f"b{number}", 10, 1000))
         if number == 1:
-            assert await subscription.live() == rig.tape(1)
+            assert ticks_of(await subscription.live()) == rig.tape(1)
     tape = rig.tape(1)
     with pytest.raises(SlowReader) as raised:
-        await subscription.live()
+        ticks_of(await subscription.live())
     assert await drained(rig.feed.subscribe(1, raised.value.resume_seq)) == tape[2:]
     await rig.history.stop()
 
@@ -234,6 +243,6 @@ async def test_closing_ends_every_reader_after_what_waits() -> None:
     rig.send(buy(1, "a", 10, 1000), sell(2, "b", 10, 1000))
     rig.feed.close()
     assert rig.feed.subscriber_count == 0
-    assert [await reader.live() for reader in readers] == [rig.tape(1), []]
-    assert [await reader.live() for reader in readers] == [[], []]
+    assert [ticks_of(await reader.live()) for reader in readers] == [rig.tape(1), []]
+    assert [ticks_of(await reader.live()) for reader in readers] == [[], []]
     await rig.history.stop()

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import random
+from unittest import mock
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model import event_scan
+from exchange.model import event_scan, excerpt
 from exchange.model.batch import EventBatch
 from exchange.model.codec import encode_batch, encode_command, encode_entry, encode_event
 from exchange.model.event import Accepted, Event, LevelChanged, Trade
@@ -41,6 +42,16 @@ def _agree(raw: bytes) -> None:
     assert event_scan.overview(batch) == event_scan.overview_plain(batch)
     noted = _noted(level_notes(), [batch, batch])
     assert noted == _noted(PlainLevelNotes(), [batch, batch])
+    for notes in (level_notes(), PlainLevelNotes()):
+        for instrument_id, is_followed in ((1, True), (2, True), (2, False)):
+            notes.follow(instrument_id, is_followed=is_followed)
+        assert _noted(notes, [batch, batch]) == [one for one in noted if one.instrument_id != 1]
+        assert notes.take_followed() == [one for one in noted if one.instrument_id == 1]
+    with mock.patch.multiple(excerpt, EXCERPT_EVENTS=3, STRETCH_EVENTS=17):
+        for by in excerpt.By:
+            for asked in ((range(1 << 32), 0), ((1, 3), batch.head.first_seq + 5)):
+                found = list(excerpt.excerpts(batch, by, *asked))
+                assert found == list(excerpt.excerpts_plain(batch, by, *asked))
 
 
 @needs_native
@@ -80,6 +91,8 @@ def test_bytes_that_are_no_batch_are_refused(cut: int) -> None:
     batch = EventBatch(raw[:cut])
     with pytest.raises(CodecError):
         event_scan.overview(batch)
+    with pytest.raises(CodecError):
+        list(excerpt.excerpts(batch, excerpt.By.MEMBER, (1,)))
     for notes in (level_notes(), PlainLevelNotes()):
         with pytest.raises(CodecError):
             notes.note(batch)

@@ -4,6 +4,7 @@
 
 #include "batch_index.hpp"
 #include "requests.hpp"
+#include "streams.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static lockstep::Names names = [] {
@@ -32,5 +33,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   lockstep::BatchIndex index;
   index.build(raw);
+  lockstep::ReasonTexts texts;
+  lockstep::ReportWriter reports(names, texts, 1, body, UINT32_MAX);
+  lockstep::write_executions(raw, reports);
+  lockstep::write_trades(raw, "ABC", 1, body);
   return 0;
 }

@@ -1,5 +1,5 @@
 // The CPython module `_codec`: messages of order sessions in, command records out; event batches in,
-// answers out. The GIL is kept: a call takes microseconds.
+// answers and streams out. The GIL is kept: a call takes microseconds.
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
@@ -9,6 +9,7 @@
 
 #include "answers.hpp"
 #include "requests.hpp"
+#include "streams.hpp"
 
 namespace {
 
@@ -306,12 +307,45 @@ PyObject* encode(PyObject* object, PyObject* args) {
   return parts(state.results, ends);
 }
 
+// What `write(state, raw, owner_id, log_index, ts_ns)` leaves in `results`; None where it says false.
+template <class Write>
+PyObject* of_excerpt(PyObject* object, PyObject* args, Write&& write) {
+  const char* raw = nullptr;
+  Py_ssize_t size = 0;
+  unsigned int owner_id = 0;
+  unsigned long long log_index = 0, ts_ns = 0;
+  if (!PyArg_ParseTuple(args, "y#IKK", &raw, &size, &owner_id, &log_index, &ts_ns)) return nullptr;
+  State& state = state_of(object);
+  std::string_view events(raw, static_cast<size_t>(size));
+  bool told = false;
+  state.results.clear();
+  if (!guarded([&] { told = write(state, events, owner_id, log_index, ts_ns); })) return nullptr;
+  if (!told) Py_RETURN_NONE;
+  return bytes_of(view_of(state.results, 0, state.results.size()));
+}
+
+PyObject* executions(PyObject* object, PyObject* args) {
+  return of_excerpt(object, args, [](State& s, auto raw, auto member_id, auto index, auto ts_ns) {
+    ReportWriter reports(s.names, s.texts, member_id, s.results, UINT32_MAX);
+    reports.stand_at(index, ts_ns);
+    return write_executions(raw, reports);
+  });
+}
+
+PyObject* trades(PyObject* object, PyObject* args) {
+  return of_excerpt(object, args, [](State& s, auto raw, auto instrument_id, auto, auto ts_ns) {
+    return write_trades(raw, s.names.symbol(instrument_id), ts_ns, s.results);
+  });
+}
+
 PyMethodDef methods[] = {
     {"reason", reason, METH_VARARGS, "The sentence for a reject reason: number, text."},
     {"instrument", instrument, METH_VARARGS, "A name: instrument_id, symbol."},
     {"account", account, METH_VARARGS, "A name: account_id, member_id, name."},
     {"decode", decode, METH_VARARGS, "A message as fields, or None if it is not for this codec."},
     {"encode", encode, METH_VARARGS, "Parts of an answer, or None if it is not for this codec."},
+    {"executions", executions, METH_VARARGS, "The reports of an excerpt, or None likewise."},
+    {"trades", trades, METH_VARARGS, "The trades of an excerpt, or None likewise."},
     {nullptr, nullptr, 0, nullptr},
 };
 

@@ -1,8 +1,8 @@
 // Events into ExecutionReport and MassCancelReport, for one member.
 //
 // What a report says is told once, by gateway/translate/reports.py; this writes the same bytes.
-// Busts and corrections come from operators alone and never in an answer to a session: what is not
-// known here makes the caller take the other codec.
+// Busts and corrections come from operators alone, and seldom: what is not known here makes the
+// caller take the other codec.
 #pragma once
 
 #include <array>
@@ -14,6 +14,7 @@
 namespace lockstep {
 
 constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and of a result's head
+constexpr uint64_t kDarkBook = 2;     // BookKind of the API
 
 // The sentence for each reject reason.
 class ReasonTexts {
@@ -413,7 +414,6 @@ class ReportWriter {
   }
 
   static constexpr uint32_t kMaker = 1, kTaker = 2;
-  static constexpr uint64_t kDarkBook = 2;
 
   const Names& names_;
   ReasonTexts& texts_;

@@ -1,9 +1,9 @@
-// What the trades and fees of a batch move, summed up for the ledger.
+// What the trades, fees and variation of a batch move, summed up for the ledger.
 #pragma once
 
 #include <array>
 #include <map>
-#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -26,6 +26,9 @@ class Bookings {
     i128 qty = 0;
     Int256 notional;
   };
+
+  // By account and currency; the names stand in the batch.
+  using Money = std::map<std::pair<uint32_t, std::string_view>, Int256>;
 
   Bookings() = default;
   Bookings(const Bookings&) = delete;
@@ -57,16 +60,21 @@ class Bookings {
       return false;
     of.buy_fee = e.buy_fee;
     of.sell_fee = e.sell_fee;
-    paid_[{of.buyer, std::string(e.currency)}] -= e.buy_fee;
-    paid_[{of.seller, std::string(e.currency)}] -= e.sell_fee;
+    paid_[{of.buyer, e.currency}] -= e.buy_fee;
+    paid_[{of.seller, e.currency}] -= e.sell_fee;
     ++count_;
     return true;
+  }
+  void add(const VariationSettled& e) {
+    varied_[{e.account_id, e.currency}] += e.amount;
+    ++count_;
   }
 
   uint64_t first() const { return first_; }
   size_t count() const { return count_; }
   const auto& moved() const { return moved_; }
   const auto& paid() const { return paid_; }
+  const auto& varied() const { return varied_; }
   std::vector<uint64_t> fingerprints() const {
     std::vector<uint64_t> found;
     found.reserve(trades_.size());
@@ -89,8 +97,8 @@ class Bookings {
   size_t count_ = 0;
   std::vector<BookedTrade> trades_;
   Sums moved_;
-  std::array<Sums::value_type*, 64> recent_{};               // found without a search
-  std::map<std::pair<uint32_t, std::string>, Int256> paid_;  // by account and currency
+  std::array<Sums::value_type*, 64> recent_{};  // found without a search
+  Money paid_, varied_;
 };
 
 }  // namespace lockstep

@@ -25,11 +25,15 @@ class Batch {
   // Calls visit for each record; false where the frame does not hold or visit says so.
   template <class Visit>
   bool each(Visit&& visit) const {
+    size_t at = kBatchHead;
+    return size_ >= kBatchHead && some(at, load<uint64_t>(24), SIZE_MAX, visit);
+  }
+  // The same for up to `count` records from the one at `at` on, which has `seq`; moves `at` on.
+  template <class Visit>
+  bool some(size_t& at, uint64_t seq, size_t count, Visit&& visit) const {
     if (size_ < kBatchHead || load<uint16_t>(0) != 1 || load<uint32_t>(32) != size_ - kBatchHead)
       return false;
-    auto seq = load<uint64_t>(24);
-    size_t at = kBatchHead;
-    while (at < size_) {
+    for (; at < size_ && count; --count) {
       if (size_ - at < kRecordHead) return false;
       prefetch_ahead(data_ + at);
       size_t length = load<uint16_t>(at);
@@ -43,6 +47,11 @@ class Batch {
   }
   // Of a batch whose head holds.
   uint64_t ts_ns() const { return load<uint64_t>(16); }
+  // With its head.
+  std::string_view bytes_of(const Record& r) const {
+    return {reinterpret_cast<const char*>(data_) + r.begin - kRecordHead,
+            r.end - r.begin + kRecordHead};
+  }
   template <class T>
   [[gnu::flatten, gnu::always_inline]] bool read(const Record& record, T& event) const {
     In in(data_ + record.begin, data_ + record.end);

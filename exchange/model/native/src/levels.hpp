@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <unordered_set>
 #include <vector>
 
 #include "records.gen.hpp"
@@ -35,6 +36,7 @@ class LevelTable {
   // By seq; the table is empty afterwards and keeps its room.
   template <class Visit>
   void take(Visit&& visit) {
+    if (levels_.empty()) return;
     std::sort(levels_.begin(), levels_.end(),
               [](const NotedLevel& a, const NotedLevel& b) { return a.seq < b.seq; });
     for (const NotedLevel& level : levels_)
@@ -65,6 +67,16 @@ class LevelTable {
 
   std::vector<NotedLevel> levels_;
   std::vector<uint32_t> slots_;
+};
+
+// Those of instruments that somebody follows stand apart: they are taken after each batch.
+struct LevelTables {
+  std::unordered_set<uint32_t> followed_ids;
+  LevelTable followed, others;
+
+  LevelTable& of(uint32_t instrument_id) {
+    return !followed_ids.empty() && followed_ids.contains(instrument_id) ? followed : others;
+  }
 };
 
 }  // namespace lockstep

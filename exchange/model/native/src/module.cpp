@@ -11,7 +11,7 @@
 #include <new>
 #include <vector>
 
-#include "event_batch.hpp"
+#include "excerpts.hpp"
 #include "levels.hpp"
 #include "overview.hpp"
 #include "packing.hpp"
@@ -87,17 +87,64 @@ PyObject* select(PyObject*, PyObject* args) {
   });
 }
 
+// Appends (owner_id, first_seq, last_seq, count, bytes) for each `most` events of an owner.
+bool add_excerpts(PyObject* list, const Excerpts::Owner& owner, size_t most) {
+  for (std::span left(owner.found); !left.empty();) {
+    auto part = left.first(std::min(most, left.size()));
+    left = left.subspan(part.size());
+    Held raw(PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(Excerpts::bytes_of(part))));
+    if (!raw) return false;
+    Excerpts::write(part, {reinterpret_cast<uint8_t*>(PyBytes_AS_STRING(raw.get()))});
+    if (!add(list, Py_BuildValue("(IKKnO)", owner.id,
+                                 static_cast<unsigned long long>(part.front().seq),
+                                 static_cast<unsigned long long>(part.back().seq),
+                                 static_cast<Py_ssize_t>(part.size()), raw.get())))
+      return false;
+  }
+  return true;
+}
+
+PyObject* excerpts(PyObject*, PyObject* args) {
+  PyObject *raw = nullptr, *wanted = nullptr;
+  unsigned long long begin = 0, seq = 0, from_seq = 0;
+  unsigned int count = 0, most = 0;
+  int by_instrument = 0;
+  std::string_view data;
+  if (!PyArg_ParseTuple(args, "S(KKI)pOKI", &raw, &begin, &seq, &count, &by_instrument, &wanted,
+                        &from_seq, &most) ||
+      !bytes(raw, data))
+    return nullptr;
+  auto is_wanted = [&](uint32_t id) {
+    Held number(PyErr_Occurred() ? nullptr : PyLong_FromUnsignedLong(id));
+    return number && PySequence_Contains(wanted, number.get()) == 1;
+  };
+  Batch batch(data);
+  size_t at = begin;
+  PyObject* rows = listed([&](PyObject* list) {
+    Excerpts found;
+    bool fine = batch.some(at, seq, count, [&](const Record& r) {
+      if (r.seq < from_seq) return true;
+      auto take = [&](uint32_t id) { found.add(id, {r.seq, batch.bytes_of(r)}, is_wanted); };
+      return by_instrument ? each_tape(batch, r, take) : each_member(batch, r, take);
+    });
+    for (const auto& owner : found.owners())
+      fine = fine && add_excerpts(list, owner, std::max(most, 1u));
+    return fine;
+  });
+  return !rows || rows == Py_None ? rows : Py_BuildValue("(nN)", static_cast<Py_ssize_t>(at), rows);
+}
+
 struct Levels {
   PyObject_HEAD
-  LevelTable* table;
+  LevelTables* table;
 };
 
-LevelTable& table_of(PyObject* object) { return *reinterpret_cast<Levels*>(object)->table; }
+LevelTables& table_of(PyObject* object) { return *reinterpret_cast<Levels*>(object)->table; }
 
 PyObject* make_levels(PyTypeObject* type, PyObject*, PyObject*) {
   auto* self = reinterpret_cast<Levels*>(type->tp_alloc(type, 0));
   if (!self) return nullptr;
-  self->table = new (std::nothrow) LevelTable();
+  self->table = new (std::nothrow) LevelTables();
   if (self->table) return reinterpret_cast<PyObject*>(self);
   Py_DECREF(self);
   return PyErr_NoMemory();
@@ -113,7 +160,7 @@ void destroy_levels(PyObject* object) {
 PyObject* note_levels(PyObject* object, PyObject* raw) {
   std::string_view data;
   if (!bytes(raw, data)) return nullptr;
-  LevelTable& table = table_of(object);
+  LevelTables& table = table_of(object);
   Batch batch(data);
   bool fine = false;
   try {
@@ -121,7 +168,7 @@ PyObject* note_levels(PyObject* object, PyObject* raw) {
       if (r.kind != EventKind::LEVEL_CHANGED_) return true;
       LevelChanged e;
       if (!batch.read(r, e)) return false;
-      table.put(e, batch.ts_ns(), r.seq);
+      table.of(e.instrument_id).put(e, batch.ts_ns(), r.seq);
       return true;
     });
   } catch (const std::bad_alloc&) {
@@ -130,10 +177,11 @@ PyObject* note_levels(PyObject* object, PyObject* raw) {
   return PyBool_FromLong(fine);
 }
 
+template <LevelTable LevelTables::*which>
 PyObject* take_levels(PyObject* object, PyObject*) {
   return listed([&](PyObject* list) {
     bool fine = true;
-    table_of(object).take([&](const NotedLevel& level) {
+    (table_of(object).*which).take([&](const NotedLevel& level) {
       const LevelChanged& e = level.newest;
       fine = add(list, Py_BuildValue("(KKIiLLIO)", static_cast<unsigned long long>(level.ts_ns),
                                      static_cast<unsigned long long>(level.seq), e.instrument_id,
@@ -148,13 +196,31 @@ PyObject* take_levels(PyObject* object, PyObject*) {
 }
 
 PyObject* count_levels(PyObject* object, PyObject*) {
-  return PyLong_FromSize_t(table_of(object).size());
+  return PyLong_FromSize_t(table_of(object).others.size());
+}
+
+PyObject* follow_levels(PyObject* object, PyObject* args) {
+  unsigned int instrument_id = 0;
+  int is_followed = 0;
+  if (!PyArg_ParseTuple(args, "Ip", &instrument_id, &is_followed)) return nullptr;
+  auto& ids = table_of(object).followed_ids;
+  try {
+    if (is_followed)
+      ids.insert(instrument_id);
+    else
+      ids.erase(instrument_id);
+  } catch (const std::bad_alloc&) {
+    return PyErr_NoMemory();
+  }
+  Py_RETURN_NONE;
 }
 
 PyMethodDef level_methods[] = {
     {"note", note_levels, METH_O, "Note the levels of a batch; False if it is none."},
-    {"take", take_levels, METH_NOARGS, "The levels that changed, by seq; forgets them."},
-    {"count", count_levels, METH_NOARGS, "How many levels have changed."},
+    {"follow", follow_levels, METH_VARARGS, "Whether an instrument is followed from now on."},
+    {"take_followed", take_levels<&LevelTables::followed>, METH_NOARGS, "Their levels, by seq."},
+    {"take", take_levels<&LevelTables::others>, METH_NOARGS, "The others, by seq; forgets them."},
+    {"count", count_levels, METH_NOARGS, "How many of the others have changed."},
     {nullptr, nullptr, 0, nullptr},
 };
 
@@ -189,25 +255,31 @@ PyObject* number(const Int256& value) {
   return PyLong_FromString(digits, nullptr, 16);
 }
 
+PyObject* rows_of(const Bookings::Money& money) {
+  Held list(PyList_New(0));
+  if (!list) return nullptr;
+  for (const auto& [whose, amount] : money)
+    if (!add(list.get(), Py_BuildValue("(Is#N)", whose.first, whose.second.data(),
+                                       static_cast<Py_ssize_t>(whose.second.size()),
+                                       number(amount))))
+      return nullptr;
+  return list.release();
+}
+
 PyObject* rows_of(const Bookings& bookings) {
-  Held moved(PyList_New(0)), paid(PyList_New(0));
-  if (!moved || !paid) return nullptr;
+  Held moved(PyList_New(0)), paid(rows_of(bookings.paid())), varied(rows_of(bookings.varied()));
+  if (!moved || !paid || !varied) return nullptr;
   for (const auto& [whose, what] : bookings.moved())
     if (!add(moved.get(), Py_BuildValue("(IINN)", whose.first, whose.second,
                                         number(Int256(what.qty)), number(what.notional))))
       return nullptr;
-  for (const auto& [whose, amount] : bookings.paid())
-    if (!add(paid.get(), Py_BuildValue("(Is#N)", whose.first, whose.second.data(),
-                                       static_cast<Py_ssize_t>(whose.second.size()),
-                                       number(amount))))
-      return nullptr;
   std::vector<uint64_t> prints = bookings.fingerprints();
   const void* at = prints.empty() ? "" : static_cast<const void*>(prints.data());
-  return Py_BuildValue("(Kny#OO)", static_cast<unsigned long long>(bookings.first()),
+  return Py_BuildValue("(Kny#OOO)", static_cast<unsigned long long>(bookings.first()),
                        static_cast<Py_ssize_t>(bookings.count()),
                        static_cast<const char*>(at),
                        static_cast<Py_ssize_t>(prints.size() * sizeof(uint64_t)), moved.get(),
-                       paid.get());
+                       paid.get(), varied.get());
 }
 
 PyObject* ids_of(const Ids& ids) {
@@ -275,10 +347,11 @@ PyObject* overview(PyObject*, PyObject* raw) {
       if (found.kinds[kind]) kinds[kind / 8] |= static_cast<uint8_t>(1u << (kind % 8));
     Held counts(counts_of(found)), members(ids_of(found.members)), trades(trades_of(found));
     Held booked(found.is_bookable ? rows_of(found.bookings) : Py_NewRef(Py_None));
-    if (!counts || !members || !trades || !booked) return nullptr;
-    return Py_BuildValue("(y#OOOO)", reinterpret_cast<const char*>(kinds.data()),
+    Held accounts(ids_of(found.accounts));
+    if (!counts || !members || !accounts || !trades || !booked) return nullptr;
+    return Py_BuildValue("(y#O(OOO)O)", reinterpret_cast<const char*>(kinds.data()),
                          static_cast<Py_ssize_t>(kinds.size()), counts.get(), members.get(),
-                         trades.get(), booked.get());
+                         trades.get(), accounts.get(), booked.get());
   } catch (const std::bad_alloc&) {
     return PyErr_NoMemory();
   }
@@ -315,6 +388,7 @@ PyObject* unpack(PyObject*, PyObject* stored) {
 
 PyMethodDef methods[] = {
     {"select", select, METH_VARARGS, "Where records of the wanted kinds stand."},
+    {"excerpts", excerpts, METH_VARARGS, "Records of a stretch by whose they are, and its end."},
     {"overview", overview, METH_O, "What the feeds ask of every batch, at once."},
     {"pack", pack, METH_O, "The batch as it is stored, in fewer bytes."},
     {"unpack", unpack, METH_O, "The batch of what `pack` made."},

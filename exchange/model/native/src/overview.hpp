@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "bookings.hpp"
-#include "event_batch.hpp"
+#include "owners.hpp"
 #include "records.gen.hpp"
 
 namespace lockstep {
@@ -51,6 +51,7 @@ class Overview {
   int64_t traded_qty = 0;
   std::map<uint32_t, size_t> rejected;  // by reason
   Ids members;                          // whom an event concerns
+  Ids accounts;                         // that something other than a trade moves
   std::vector<FirstTrade> first_trades;  // of each instrument
   Bookings bookings;
   bool is_bookable = true;  // trades and fees fit each other
@@ -59,46 +60,26 @@ class Overview {
   [[gnu::always_inline]] bool take(const Batch& batch, const Record& r) {
     kinds.set(static_cast<size_t>(r.kind));
     switch (r.kind) {
-      case EventKind::ACCEPTED_: return ++accepted, owned<Accepted>(batch, r);
-      case EventKind::CANCELED_: return ++canceled, owned<Canceled>(batch, r);
-      case EventKind::EXPIRED_: return ++canceled, owned<Expired>(batch, r);
-      case EventKind::REPLACED_: return owned<Replaced>(batch, r);
-      case EventKind::RESTATED_: return owned<Restated>(batch, r);
-      case EventKind::TRIGGERED_: return owned<Triggered>(batch, r);
-      case EventKind::TERMS_CHANGED_: return owned<TermsChanged>(batch, r);
-      case EventKind::REPEATED_: return owned<Repeated>(batch, r);
-      case EventKind::TRADE_BUSTED_: return of_two<TradeBusted>(batch, r);
-      case EventKind::TRADE_CORRECTED_: return of_two<TradeCorrected>(batch, r);
-      case EventKind::CANCEL_REJECTED_: return sent<CancelRejected>(batch, r);
-      case EventKind::MASS_CANCELED_: return sent<MassCanceled>(batch, r);
+      case EventKind::ACCEPTED_: ++accepted; break;
+      case EventKind::CANCELED_:
+      case EventKind::EXPIRED_: ++canceled; break;
       case EventKind::REJECTED_: return refused(batch, r);
       case EventKind::TRADE_: return traded(batch, r);
       case EventKind::TRADE_FEES_: return charged(batch, r);
-      default: return true;
+      case EventKind::VARIATION_SETTLED_: return moved<VariationSettled>(batch, r);
+      case EventKind::CASH_ADJUSTED_: return moved<CashAdjusted>(batch, r);
+      case EventKind::POSITION_ADJUSTED_: return moved<PositionAdjusted>(batch, r);
     }
+    return each_member(batch, r, [&](uint32_t id) { members.add(id); });
   }
 
  private:
   template <class T>
-  bool owned(const Batch& batch, const Record& r) {
+  bool moved(const Batch& batch, const Record& r) {
     T e;
     if (!batch.read(r, e)) return false;
-    members.add(e.order.member_id);
-    return true;
-  }
-  template <class T>
-  bool sent(const Batch& batch, const Record& r) {
-    T e;
-    if (!batch.read(r, e)) return false;
-    members.add(e.member_id);
-    return true;
-  }
-  template <class T>
-  bool of_two(const Batch& batch, const Record& r) {
-    T e;
-    if (!batch.read(r, e)) return false;
-    members.add(e.buy.member_id);
-    members.add(e.sell.member_id);
+    accounts.add(e.account_id);
+    if constexpr (std::is_same_v<T, VariationSettled>) bookings.add(e);
     return true;
   }
   bool refused(const Batch& batch, const Record& r) {

@@ -10,6 +10,7 @@ import os
 import random
 from collections.abc import Iterator
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -30,7 +31,10 @@ from exchange.gateway.session.order_codec import (
 )
 from exchange.model.batch import EventBatch, Outcome
 from exchange.model.codec import encode_command, encode_entry
-from exchange.model.event import Trade
+from exchange.model.event import MassCanceled, Trade
+from exchange.model.excerpt import By, excerpts
+from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.risk_event import TradeBusted, TradeCorrected
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
 
@@ -257,6 +261,39 @@ def _compare_answers(market: Market) -> int:
 def test_answers_are_written_alike(run: int, seed: int) -> None:
     """One random market in a hundred is shut before it trades; five in a row are not."""
     assert any(_compare_answers(Market(seed + 100 + run + 10 * again)) for again in range(5))
+
+
+def _with_revisions(market: Market) -> Iterator[EventBatch]:
+    """Random entries; after each that trades, a correction and a bust."""
+    for _ in range(MESSAGES // 10):
+        batch = market.some()
+        yield batch
+        for _, _, number in batch.overview.concerned.trades:
+            correct = CorrectTrade(number, 990, 0, f"correct{number}", "op", "typo")
+            bust = BustTrade(number, f"bust{number}", "op", "error")
+            yield market.apply([encode_command(correct), encode_command(bust)])
+
+
+@pytest.mark.parametrize("run", range(3))
+def test_streams_are_written_alike(run: int, seed: int) -> None:
+    """Byte for byte, and only busts and corrections by the Python codec.
+
+    The first run is the same every time: it shows that there are those, and trades.
+    """
+    market = Market(seed + run if run else 0)
+    python, native = PythonOrderCodec(), build_codec(NATIVE)
+    seen: set[type] = set()
+    with mock.patch.object(native, "_python", wraps=python) as asked:
+        for batch in _with_revisions(market):
+            for by, name in ((By.MEMBER, "executions"), (By.INSTRUMENT, "trades")):
+                for excerpt in excerpts(batch, by, range(9)):
+                    kinds = {type(record.event) for record in excerpt.records}
+                    asked.reset_mock()
+                    written = getattr(native, name)(excerpt, market.directory)
+                    assert written == getattr(python, name)(excerpt, market.directory)
+                    assert bool(asked.method_calls) == bool(kinds & {TradeBusted, TradeCorrected})
+                    seen |= kinds
+    assert run or seen >= {Trade, TradeBusted, TradeCorrected, MassCanceled}
 
 
 def test_new_names_are_known_at_once() -> None:

@@ -1,0 +1,84 @@
+"""A stream that misses nothing, executions or trades: from a sequence number on, never conflated.
+
+Room: its course. History first, then what happens, many events a message, a heartbeat when idle. A
+reader that falls behind the feed's bound is cut with SLOW_READER and the sequence number to resume
+from. What the events become is the codec's matter: parts of a message merge by being joined.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from dataclasses import dataclass
+
+from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse
+from exchange.api.v1.order_service_pb2 import SubscribeExecutionsResponse
+from exchange.feeds.directory import Directory
+from exchange.feeds.executions import ExecutionFeed
+from exchange.feeds.trades import TradeFeed
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.live_reader import Idle, next_or_idle
+from exchange.gateway.translate.header import response_header
+from exchange.model.excerpt import Excerpt, together
+
+
+@dataclass(frozen=True, slots=True)
+class ExcerptStream:
+    """Tells the streams of one kind.
+
+    Attributes:
+        response: the class of their messages.
+        encode: gives an excerpt as a serialized part of one.
+        events_max: of one message.
+    """
+
+    core: Core
+    response: type[SubscribeExecutionsResponse | SubscribeTradesResponse]
+    encode: Callable[[Excerpt, Directory], bytes]
+    events_max: int
+    heartbeat_s: float
+
+    async def tell(
+        self, feed: ExecutionFeed | TradeFeed, owner_id: int, start_seq: int, call: Call
+    ) -> AsyncIterator[bytes]:
+        """Serialized messages from `start_seq` on, 0 = from now. Raises HistoryGone, SlowReader."""
+        core = self.core
+        subscribed_at = core.last_seq
+        subscription = feed.subscribe(owner_id, start_seq)
+        try:
+            told = start_seq - 1 if start_seq else subscribed_at
+            yield self._up_to(told)
+            said_at = time.monotonic()
+            async for page in subscription.history():
+                if page:
+                    async for messages in core.feeds.turns.pages(self._messages(page)):
+                        for message in messages:
+                            yield message
+                    said_at = time.monotonic()
+                elif time.monotonic() - said_at > self.heartbeat_s:
+                    yield self._up_to(subscription.told_seq, heartbeat=True)
+                    said_at = time.monotonic()
+            if told < subscribed_at:
+                yield self._up_to(subscribed_at)
+            while True:
+                got = await next_or_idle(subscription.live, lambda: core.last_seq, self.heartbeat_s)
+                if isinstance(got, Idle):
+                    yield self._up_to(got.seq, heartbeat=True)
+                    continue
+                if not got:
+                    raise call.end_of_stream()
+                for message in self._messages(got):
+                    yield message
+        finally:
+            subscription.close()
+
+    # One at a time, so that other calls get their turn while thousands of events are written.
+    def _messages(self, excerpts: list[Excerpt]) -> Iterator[bytes]:
+        for group in together(excerpts, self.events_max):
+            parts = [self.encode(excerpt, self.core.directory) for excerpt in group]
+            yield b"".join([self._up_to(group[-1].last_seq), *parts])
+
+    def _up_to(self, seq: int, *, heartbeat: bool = False) -> bytes:
+        header = response_header(self.core)
+        return self.response(header=header, seq=seq, heartbeat=heartbeat).SerializeToString()

@@ -1,0 +1,64 @@
+// Whose an event is: `members_of` of event_scan.py, and the tape of excerpt.py.
+//
+// Each calls `take` with every id, once, and gives false for bytes that are not such an event.
+#pragma once
+
+#include "event_batch.hpp"
+
+namespace lockstep {
+
+template <class Event, class Take>
+bool members_in(const Batch& batch, const Record& r, Take& take) {
+  Event e;
+  if (!batch.read(r, e)) return false;
+  if constexpr (requires { e.buy; }) {
+    take(e.buy.member_id);
+    if (e.sell.member_id != e.buy.member_id) take(e.sell.member_id);
+  } else if constexpr (requires { e.order; }) {
+    take(e.order.member_id);
+  } else {
+    take(e.member_id);
+  }
+  return true;
+}
+
+template <class Take>
+[[gnu::always_inline]] inline bool each_member(const Batch& batch, const Record& r, Take&& take) {
+  switch (r.kind) {
+    case EventKind::ACCEPTED_: return members_in<Accepted>(batch, r, take);
+    case EventKind::REJECTED_: return members_in<Rejected>(batch, r, take);
+    case EventKind::CANCELED_: return members_in<Canceled>(batch, r, take);
+    case EventKind::EXPIRED_: return members_in<Expired>(batch, r, take);
+    case EventKind::REPLACED_: return members_in<Replaced>(batch, r, take);
+    case EventKind::RESTATED_: return members_in<Restated>(batch, r, take);
+    case EventKind::TRIGGERED_: return members_in<Triggered>(batch, r, take);
+    case EventKind::TERMS_CHANGED_: return members_in<TermsChanged>(batch, r, take);
+    case EventKind::REPEATED_: return members_in<Repeated>(batch, r, take);
+    case EventKind::TRADE_: return members_in<Trade>(batch, r, take);
+    case EventKind::TRADE_BUSTED_: return members_in<TradeBusted>(batch, r, take);
+    case EventKind::TRADE_CORRECTED_: return members_in<TradeCorrected>(batch, r, take);
+    case EventKind::CANCEL_REJECTED_: return members_in<CancelRejected>(batch, r, take);
+    case EventKind::MASS_CANCELED_: return members_in<MassCanceled>(batch, r, take);
+    default: return true;
+  }
+}
+
+template <class Event, class Take>
+bool tape_in(const Batch& batch, const Record& r, Take& take) {
+  Event e;
+  if (!batch.read(r, e)) return false;
+  take(e.instrument_id);
+  return true;
+}
+
+template <class Take>
+bool each_tape(const Batch& batch, const Record& r, Take&& take) {
+  switch (r.kind) {
+    case EventKind::TRADE_: return tape_in<Trade>(batch, r, take);
+    case EventKind::TRADE_BUSTED_: return tape_in<TradeBusted>(batch, r, take);
+    case EventKind::TRADE_CORRECTED_: return tape_in<TradeCorrected>(batch, r, take);
+    default: return true;
+  }
+}
+
+}  // namespace lockstep
