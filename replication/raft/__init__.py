@@ -1,5 +1,7 @@
 """The register of the cluster on Raft (pysyncobj): its journal, its messages, its own transport."""
 
+from __future__ import annotations
+
 import importlib
 import socket
 

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.bench.call_bench import bench_calls
 from tests.bench.codec_bench import bench_codec
-from tests.bench.core_bench import bench_core
+from tests.bench.core_bench import bench_core, bench_risk
 from tests.bench.disk_bench import bench_disk
 from tests.bench.echo_bench import bench_echo
 from tests.bench.feed_bench import bench_feed
@@ -33,6 +33,7 @@ from tests.bench.recovery_bench import bench_recovery
 from tests.bench.replicated_bench import bench_replicated
 from tests.bench.snapshot_bench import bench_snapshot
 from tests.bench.stranger_bench import bench_strangers
+from tests.bench.venue_bench import bench_venue
 
 RESULT = Path("var/bench/latest.json")
 
@@ -44,9 +45,11 @@ SECTIONS: dict[str, Bench] = {
     "links": lambda report, where, quick: bench_links(report, where, quick=quick),
     "latency": lambda report, where, quick: bench_latency(report, where, quick=quick),
     "pipeline": lambda report, where, quick: bench_pipeline(report, where, quick=quick),
+    "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
     "codec": lambda report, _, quick: bench_codec(report, quick=quick),
     "core": lambda report, _, quick: bench_core(report, quick=quick),
+    "risk": lambda report, _, quick: bench_risk(report, quick=quick),
     "call": lambda report, _, quick: bench_calls(report, quick=quick),
     "recovery": lambda report, where, quick: bench_recovery(report, where, quick=quick),
     "snapshot": lambda report, where, quick: bench_snapshot(report, where, quick=quick),

@@ -21,10 +21,11 @@ from exchange.model.codec import (
     encode_entry,
     encode_event,
 )
-from tests.bench.figures import Report
+from tests.bench.figures import NS_PER_US, Report, percentile
 from tests.bench.memory_bench import bench_resting_order
 from tests.bench.mix_workload import mix_tape
 from tests.bench.peers import measure_peers
+from tests.bench.risk_workload import RiskWorkload
 from tests.bench.workload import BATCH, PlainWorkload, Tape
 
 SEED = 1
@@ -45,7 +46,7 @@ def bench_core(report: Report, *, quick: bool) -> None:
         report.rate(
             f"core.{engine}.plain.commands_per_s",
             [_apply(engine, tape) for _ in range(runs)],
-            note=f"{instruments} instruments, {resting} resting each, batches of {BATCH}",
+            note=f"{instruments} instruments, {resting} resting each, accounts without limits",
             peers=peers,
         )
         report.rate(
@@ -57,8 +58,25 @@ def bench_core(report: Report, *, quick: bool) -> None:
         report.latency(
             f"core.{engine}.plain.command", latencies, note="apply of one-command entries"
         )
+        tail_us = percentile(sorted(latencies), 0.999) / NS_PER_US
+        report.value(f"core.{engine}.plain.command.p999_us", [tail_us], "us")
     _growth(report, quick=quick)
     _log_codec(report, tape)
+
+
+def bench_risk(report: Report, *, quick: bool) -> None:
+    """`core.native.risk.*`: the plain workload with every check of R8, in several sizes."""
+    if NATIVE not in BUILT_ENGINES:
+        report.skip("risk", "the native engine is not built")
+        return
+    shapes = [(100, 1_000, 8), (1, 20, 8), (1_000, 20, 8), (10_000, 20, 8), (100, 1_000, 200)]
+    for instruments, resting, members in [(100, 10, 8)] if quick else shapes:
+        tape = RiskWorkload(SEED, instruments, resting, members).tape(1_000 if quick else 50_000)
+        report.rate(
+            f"core.native.risk.i{instruments}.m{members}.commands_per_s",
+            [_apply(NATIVE, tape) for _ in range(RUNS)],
+            note=f"{members} margin accounts in {instruments} instruments, {resting} resting each",
+        )
 
 
 def _growth(report: Report, *, quick: bool) -> None:

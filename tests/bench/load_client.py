@@ -14,20 +14,20 @@ from __future__ import annotations
 import argparse
 import itertools
 import json
-import select
 import selectors
 import subprocess
 import sys
 import time
 from collections import deque
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from functools import partial
+from typing import NamedTuple
 
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-
+from exchange.api.v1 import market_data_service_pb2 as md
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.kept_memory import keep_memory
 from tests.bench.http2_stream import Http2Stream, message_frames
+from tests.bench.load_reader import Field, LoadReader, class_of, first_message
 from tests.bench.served_node import MEMBERS, OrderFlow
 
 SESSION = "/exchange.api.v1.OrderService/OrderSession"
@@ -60,6 +60,8 @@ class Load(NamedTuple):
     per_s: float = 0.0
     runs: int = 1
     seed: int = 1
+    instruments: int = 1
+    readers: int = 0
 
 
 def run_load(endpoint: str, load: Load) -> list[Run]:
@@ -76,19 +78,10 @@ def run_load(endpoint: str, load: Load) -> list[Run]:
     return [Run(**json.loads(line)) for line in done.stdout.splitlines()]
 
 
-def _counting_class() -> Any:
-    """A message class that takes results as they are, undecoded: reading it only counts them."""
-    field = descriptor_pb2.FieldDescriptorProto
-    file = descriptor_pb2.FileDescriptorProto(name="bench/counted.proto", package="bench")
-    counted = file.message_type.add(name="Counted")
-    kind, repeated = field.TYPE_BYTES, field.LABEL_REPEATED
-    counted.field.add(name="results", number=RESULTS_FIELD, type=kind, label=repeated)
-    pool = descriptor_pool.DescriptorPool()
-    pool.Add(file)
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName("bench.Counted"))
-
-
-_Counted = _counting_class()
+_Counted = class_of(
+    Field(name="results", number=RESULTS_FIELD, type=Field.TYPE_BYTES, label=Field.LABEL_REPEATED)
+)
+"""Takes results as they are, undecoded: reading it only counts them."""
 
 
 class LoadStream:
@@ -97,13 +90,17 @@ class LoadStream:
     Args:
         endpoint: of the node.
         member: who trades.
-        seed: of the orders; part of their names, so that another process uses others.
-        side: "buy" or "sell": half of the members trade with the other half.
+        flow: its orders.
+
+    Attributes:
+        readers: what the member follows beside the session; its executions first.
     """
 
-    def __init__(self, endpoint: str, member: str, seed: int, side: str) -> None:
+    def __init__(self, endpoint: str, member: str, flow: OrderFlow) -> None:
         self.call = Http2Stream(endpoint, SESSION, {MEMBER_KEY: member})
-        self._flow = OrderFlow(f"{member}-{seed}-", seed, (side,))
+        self._flow = flow
+        self._reader_of = partial(LoadReader, endpoint, metadata={MEMBER_KEY: member})
+        self.readers: list[LoadReader] = []
         self._answers: list[bytes] = []
         self._size = 0
         self._results = 0
@@ -113,16 +110,28 @@ class LoadStream:
 
     def log_on(self) -> None:
         """Open the session. RuntimeError if it is refused."""
-        logon = pb.OrderSessionRequest(logon=pb.Logon()).SerializeToString()
-        self.call.queue(message_frames(logon))
-        while not (messages := list(self.call.received())):
-            select.select([self.call], [], [], 1)
-        first = pb.OrderSessionResponse.FromString(messages[0])
+        logon = pb.OrderSessionRequest(logon=pb.Logon())
+        first = pb.OrderSessionResponse.FromString(first_message(self.call, logon))
         if not first.HasField("logon"):
             raise RuntimeError(f"no logon: {first}")
 
+    def follow(self, symbol: str) -> None:
+        """Subscribe to the member's executions, and to the trades and the book of an instrument."""
+        self.readers = [
+            self._reader_of(pb.SubscribeExecutionsRequest()),
+            self._reader_of(md.SubscribeTradesRequest(symbol=symbol)),
+            self._reader_of(md.SubscribeOrderBookRequest(symbol=symbol)),
+        ]
+
+    def last_exec_id(self) -> int:
+        """Of the newest answer."""
+        result = _Counted.FromString(self._answers[-1]).results[-1]
+        return pb.CommandResult.FromString(result).reports[-1].exec_id
+
     def stay(self) -> None:
         """Answer the server's pings: it hangs up on who is silent, as one that makes orders is."""
+        for reader in self.readers:
+            reader.receive()
         if self.receive():
             raise RuntimeError("an answer to nothing")
 
@@ -164,7 +173,7 @@ class LoadStream:
         carried_out = 0
         for answer in self._answers:
             for result in pb.OrderSessionResponse.FromString(answer).results:
-                if not result.reports:
+                if not result.reports or result.reports[0].reject_reason:
                     raise RuntimeError(f"not carried out: {result}")
                 carried_out += 1
         if carried_out != expected:
@@ -179,6 +188,8 @@ class LoadLoop:
         self._selector = selectors.DefaultSelector()
         for stream in streams:
             self._selector.register(stream.call, selectors.EVENT_READ, stream)
+            for reader in stream.readers:
+                self._selector.register(reader.call, selectors.EVENT_READ, reader)
 
     def closed(self, window: int, messages: int) -> None:
         """Keep `window` messages in flight on each stream until so many are answered in all."""
@@ -201,6 +212,14 @@ class LoadLoop:
             wait_s = min((at_ns - time.perf_counter_ns()) / NS_PER_S, 1)
             messages -= sum(answered for _, answered in self._answers(max(wait_s, 0)))
 
+    def until_told(self) -> None:
+        """Read on until the members who follow their executions have those of their last order."""
+        for stream in self._streams:
+            if stream.readers:
+                last = stream.last_exec_id()
+                while stream.readers[0].seq < last:
+                    list(self._answers(None))
+
     def _send(self, stream: LoadStream, began_ns: int, count: int = 1) -> None:
         stream.send(began_ns, count)
         if stream.call.is_full:
@@ -208,7 +227,10 @@ class LoadLoop:
 
     def _answers(self, timeout: float | None) -> Iterator[tuple[LoadStream, int]]:
         for key, events in self._selector.select(timeout):
-            stream: LoadStream = key.data
+            stream: LoadStream | LoadReader = key.data
+            if isinstance(stream, LoadReader):
+                stream.receive()
+                continue
             if events & selectors.EVENT_WRITE:
                 stream.call.flush()
                 if not stream.call.is_full:
@@ -219,12 +241,15 @@ class LoadLoop:
 
 def measure(endpoint: str, load: Load) -> None:
     """Run and print."""
-    streams = [
-        LoadStream(endpoint, member, load.seed + number, ("buy", "sell")[number % 2])
-        for number, member in enumerate(MEMBERS)
-    ]
-    for stream in streams:
-        stream.log_on()
+    streams = []
+    for number, member in enumerate(MEMBERS):
+        seed = load.seed + number  # in the names of the orders: another process uses others
+        side = ("buy", "sell")[number % 2]  # half of the members trade with the other half
+        flow = OrderFlow(f"{member}-{seed}-", seed, (side,), load.instruments)
+        streams.append(LoadStream(endpoint, member, flow))
+        streams[-1].log_on()
+        if number < load.readers:
+            streams[-1].follow(f"I{1 + number % load.instruments}")
     loop = LoadLoop(streams)
     for _ in range(load.runs):
         for stream in streams:
@@ -237,6 +262,7 @@ def measure(endpoint: str, load: Load) -> None:
             loop.open(load.per_s, messages)
         else:
             loop.closed(load.window, messages)
+        loop.until_told()
         seconds, cpu_seconds = time.perf_counter() - began, time.process_time() - cpu_began
         for stream in streams:
             stream.check(load.messages * load.size)
@@ -258,6 +284,8 @@ def main() -> None:
     parser.add_argument("--per-s", type=float, default=0.0, help="messages a second; 0 = closed")
     parser.add_argument("--runs", type=int, default=1)
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--instruments", type=int, default=1, help="I1, I2, ... in turns")
+    parser.add_argument("--readers", type=int, default=0, help="members who follow streams")
     options = vars(parser.parse_args())
     keep_memory()
     measure(options.pop("endpoint"), Load(**options))

@@ -28,6 +28,7 @@ from chaos.cluster import Cluster
 from chaos.site import loopback
 from exchange.client import AsyncClient, OrderSession
 from exchange.node import SWITCH_INTERVAL_S
+from replication.identity import DR
 from tests.bench.figures import Report
 from tests.bench.load_client import run_load
 from tests.bench.pipeline_bench import ORDERS, RUNS, closed_loop, load_of
@@ -47,7 +48,8 @@ ENTRY_BYTES = 64 * 1024
 def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
     """`replicated.*`: single orders, 1000 commands a message, and the stream without engine.
 
-    And `pipeline.replicated.*`: what `pipeline.single.*` is, on the cluster.
+    And `pipeline.replicated.*`: what `pipeline.single.*` is, on the cluster;
+    `pipeline.pair.*`: the same once the DR node is gone, with primary, standby and arbiter.
     """
     rounds, messages, turns = (100, 2, 1) if quick else (2_000, 100, TURNS)
     with (
@@ -59,7 +61,12 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
             asyncio.run(_messages(node.endpoint, cluster.endpoints, turns, messages, window))
             for window in (FULL, FEW)
         )
-        _bytes(report, asyncio.run(_primary(cluster)), quick=quick)
+        primary = asyncio.run(_primary(cluster))
+        _bytes(report, "replicated", primary, 0, quick=quick)
+        for process in cluster.processes.values():
+            if process.node.kind == DR:
+                process.kill()
+        _bytes(report, "pair", primary, len(MEMBERS), quick=quick)
     report.latency("replicated.alone", alone, "OrderSession, one order a message, one node")
     report.latency("replicated.single", replicated, "the same on the cluster, in turns with it")
     ratio = statistics.median(replicated) / statistics.median(alone)
@@ -88,15 +95,15 @@ def served_cluster(directory: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-def _bytes(report: Report, endpoint: str, *, quick: bool) -> None:
+def _bytes(report: Report, name: str, endpoint: str, seed: int, *, quick: bool) -> None:
     for size, orders in ORDERS.items():
         load = load_of(size, orders // 40 if quick else orders // 2)
-        runs = run_load(endpoint, load._replace(runs=1 if quick else RUNS, seed=size))
+        runs = run_load(endpoint, load._replace(runs=1 if quick else RUNS, seed=seed + size))
         note = (
             f"bytes made before, {len(MEMBERS)} streams, {load.window} messages in flight on each"
         )
         rates = [run.rate for run in runs]
-        report.rate(f"pipeline.replicated.n{size}.orders_per_s", rates, note=note)
+        report.rate(f"pipeline.{name}.n{size}.orders_per_s", rates, note=note)
 
 
 async def _primary(cluster: Cluster) -> str:

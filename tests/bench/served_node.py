@@ -59,9 +59,13 @@ class OrderFlow:
         name: prefix of the cl_ord_ids.
         seed: of sides, prices and quantities.
         sides: that the member trades on. With both it mostly meets itself, which is prevented.
+        instruments: that it trades in, from I1 on.
     """
 
-    def __init__(self, name: str, seed: int, sides: tuple[str, ...] = ("buy", "sell")) -> None:
+    def __init__(
+        self, name: str, seed: int, sides: tuple[str, ...] = ("buy", "sell"), instruments: int = 1
+    ) -> None:
+        self._instruments = instruments
         self._name = name
         self._sides = sides
         self._chance = random.Random(seed)
@@ -77,7 +81,7 @@ class OrderFlow:
         away = distance if rests else -min(distance, THROUGH_TICKS_MAX)
         ticks = MID_TICKS - away if side == "buy" else MID_TICKS + away
         return new_order(
-            SYMBOL,
+            f"I{1 + self._number % self._instruments}",
             side,
             chance.randrange(1, QTY_MAX),
             ticks * TICK,

@@ -19,6 +19,8 @@ NAMES = (
     "pipeline.single.n1000.orders_per_s",
     "pipeline.single.n1000.half_load.p99_us",
     "pipeline.client.n100.orders_per_s",
+    "venue.read.orders_per_s",
+    "pipeline.pair.n1000.orders_per_s",
     "replicated.p50_over_single",
     "replicated.throughput_share",
     "pipeline.replicated.n100.orders_per_s",
