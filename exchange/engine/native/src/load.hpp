@@ -20,6 +20,12 @@ inline void prefetch(const void* at) {
   asm volatile("");
 }
 
+// Asks for all of an object that begins a cache line.
+template <class T>
+inline void prefetch_whole(const T* at) {
+  for (size_t i = 0; i < sizeof(T); i += 64) prefetch(reinterpret_cast<const char*>(at) + i);
+}
+
 // For a walk over records of one or two cache lines, each of which tells where the next begins:
 // the processor cannot run ahead there by itself. What is asked for need not exist.
 inline void prefetch_ahead(const void* at) {

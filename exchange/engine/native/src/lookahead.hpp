@@ -37,6 +37,7 @@ class Lookahead {
   struct Hint {
     uint64_t order_id = 0;
     const Order* order = nullptr;
+    const Line* valued = nullptr;
     uint32_t hash = 0;
     // Of a new order. `met` is the one that it trades with, or stands behind.
     const Listing* listing = nullptr;
@@ -59,6 +60,7 @@ class Lookahead {
     h.hash = 0;
     h.listing = nullptr;
     h.level = nullptr;
+    h.valued = nullptr;
     if (at_ >= end_) return;
     const uint8_t* record = at_;
     auto length = load<uint16_t>(record);
@@ -85,7 +87,7 @@ class Lookahead {
   void reach_for_order(Hint& h) {
     if (h.order_id) {
       h.order = s_.orders.find(h.order_id);
-      if (h.order) lines(h.order, sizeof(Order) / 64);
+      if (h.order) prefetch_whole(h.order);
     } else if (const Listing* l = h.listing) {
       for (const BookSide* side : {&l->book.bids, &l->book.asks})
         if (!side->rungs.empty()) lines(&side->rungs.back(), 1);
@@ -100,7 +102,7 @@ class Lookahead {
       if (const AccountEntry* a = s_.account(o->account_id)) a->prefetch(o->instrument_id);
       lines(&s_.at(o), kListingLines);
     } else if (const Listing* l = h.listing) {
-      reach_for_line(h.account_id, l->id(), h.buys);
+      h.valued = reach_for_line(h.account_id, l->id(), h.buys);
       const BookSide& own = h.buys ? l->book.bids : l->book.asks;
       const BookSide& far = h.buys ? l->book.asks : l->book.bids;
       h.trades = far.is_reached(h.price);
@@ -109,21 +111,30 @@ class Lookahead {
     }
   }
   void reach_for_met(Hint& h) const {
-    if (const Order* o = h.order) reach_for_line(o->account_id, o->instrument_id, o->is_buy());
+    if (const Order* o = h.order)
+      h.valued = reach_for_line(o->account_id, o->instrument_id, o->is_buy());
     if (!h.level) return;
     h.met = h.trades ? h.level->queue.head : h.level->queue.tail;
-    if (h.met) lines(h.met, sizeof(Order) / 64);
+    if (h.met) prefetch_whole(h.met);
   }
   void reach_around_met(const Hint& h) const {
+    if (h.valued && h.valued->stake) prefetch_whole(h.valued->stake);
     if (!h.met || !h.trades) return;
     lines(h.met->name, 2);
     reach_for_line(h.met->account_id, h.met->instrument_id, h.met->is_buy());
   }
   // What an account has reserved on a side: the first cache line of two is that of buying.
-  void reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
-    if (const AccountEntry* a = s_.account(account_id))
-      if (const Line* line = a->find(instrument_id))
-        lines(reinterpret_cast<const char*>(line) + (buys ? 0 : 64), 1);
+  // One with limits is valued, which reads all of the line: that is given back.
+  const Line* reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
+    const AccountEntry* a = s_.account(account_id);
+    const Line* line = a ? a->find(instrument_id) : nullptr;
+    if (!line) return nullptr;
+    if (a->has_limits) {
+      prefetch_whole(line);
+      return line;
+    }
+    lines(reinterpret_cast<const char*>(line) + (buys ? 0 : 64), 1);
+    return nullptr;
   }
   static constexpr unsigned kListingLines = 8;
 

@@ -39,9 +39,7 @@ class Pool {
   }
   // What is written soon after: stores to memory that no cache has would fill the store queue.
   static void ask_ahead(const T* at) {
-    if constexpr (sizeof(T) <= 256)
-      for (size_t i = 0; i < sizeof(T); i += 64)
-        prefetch(reinterpret_cast<const char*>(at + 8) + i);
+    if constexpr (sizeof(T) <= 256) prefetch_whole(at + 8);
   }
   static constexpr size_t kBytesMax = 4 * kHugePage;
   struct Free {

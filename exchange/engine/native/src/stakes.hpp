@@ -43,9 +43,11 @@ class Stakes {
     for (Listing* l : in_doubt_) look_at_mark(*l);
     in_doubt_.clear();
     if (a.valued_in != era_) begin_anew(a);
-    for (Stake* stake : a.stale) {
-      stake->is_stale = false;
-      renew(*stake);
+    for (size_t i = 0, count = a.stale.size(); i < count; ++i) {
+      if (i + 4 < count) prefetch_whole(a.stale[i + 4]);
+      if (i + 2 < count) prefetch_whole(a.stale[i + 2]->line);
+      a.stale[i]->is_stale = false;
+      renew(*a.stale[i]);
     }
     a.stale.clear();
   }
@@ -89,6 +91,7 @@ class Stakes {
   void look_at_mark(Listing& l) {
     int64_t mark = l.quoted_mark();
     if (mark != l.kept_mark) {
+      for (Stake* stake : l.marked) prefetch(stake);
       for (Stake* stake : l.marked) {
         stake->is_marked = false;
         outdate(*stake);
