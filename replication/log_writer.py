@@ -132,6 +132,11 @@ class LogWriter:
         since = self._here_since
         return time.monotonic() - since if since else 0.0
 
+    @property
+    def is_waited_for(self) -> bool:
+        """Whether somebody waits in `hold`."""
+        return self._holders > 0
+
     def hold(self, is_wanted: Callable[[], bool]) -> bool:
         """Wait until everything queued is done and keep the writer still until `let_go`.
 

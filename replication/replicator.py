@@ -293,7 +293,8 @@ class Replicator(GuardedReplica):
                 with self._lock:
                     now_ns = self._clock_ns()
                     effects = self._replica.on_register_health(now_ns, healthy=register.healthy)
-                    self._take(effects + self._replica.on_tick(now_ns))
+                    effects += self._replica.on_tick(now_ns, write_waits=self._writer.is_waited_for)
+                    self._take(effects)
                     self._renew_lease()
                     self.pause = self._replica.pause
                     rest_s = self._replica.rest_ns() / NS_PER_S

@@ -209,12 +209,15 @@ class Primary:
         """Whatever was under way to this follower is void; a member stays a member."""
         self.peers.pop(name, None)
 
-    def on_tick(self) -> None:
-        """Heartbeats; steps that were not answered begin anew; a stuck disk makes us step aside."""
+    def on_tick(self, *, write_waits: bool) -> None:
+        """Heartbeats; steps that were not answered begin anew; a stuck disk makes us step aside.
+
+        `write_waits`: the shell cannot propose an entry, as its disk is busy with something else.
+        """
         state = self._state
         self.is_quiet = state.tail.last_index == self._last_at_tick
         self._last_at_tick = state.tail.last_index
-        self._watch_disk()
+        self._watch_disk(write_waits=write_waits)
         if self.is_stepping_aside:
             return
         for peer in self.peers.values():
@@ -317,10 +320,11 @@ class Primary:
         return self._state.now_ns - min(peer.heard_ns, peer.behind_ns) > self._state.timing.shrink
 
     # A disk that hangs ends no process, as one that fails does: hand over, or fall silent.
-    def _watch_disk(self) -> None:
+    def _watch_disk(self, *, write_waits: bool) -> None:
         state = self._state
         tail = state.tail
-        if tail.durable_index != self._flushed or tail.durable_index == tail.last_index:
+        is_idle = tail.durable_index == tail.last_index and not write_waits
+        if tail.durable_index != self._flushed or is_idle:
             self._flushed, self._flushed_ns = tail.durable_index, state.now_ns
             self.is_stepping_aside = False
             state.alarm("DISK_STALLED", "")

@@ -311,8 +311,8 @@ class Replica:
         self._roles.intake.on_install_failed(why)
         return self._effects()
 
-    def on_tick(self, now_ns: int) -> list[Effect]:
-        """Time passes; at least twice a heartbeat, or when `rest_ns` is over."""
+    def on_tick(self, now_ns: int, *, write_waits: bool = False) -> list[Effect]:
+        """Time passes; at least twice a heartbeat, or when `rest_ns` is over; see `Primary`."""
         state = self._at(now_ns)
         if state.is_halted:
             return self._effects()
@@ -327,7 +327,7 @@ class Replica:
             state.out.append(again)
         self._roles.greet()
         if self._roles.primary is not None and self._roles.membership is not None:
-            self._roles.primary.on_tick()
+            self._roles.primary.on_tick(write_waits=write_waits)
             if not self._roles.requests.transfer_to:
                 self._roles.primary.give_way()
             self._roles.membership.on_tick()

@@ -7,6 +7,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -313,3 +314,31 @@ def test_dr_is_promoted_by_hand_only_and_begins_a_generation(cluster: LogCluster
     assert dr1.append(b"of the next generation")
     cluster.until_level(2, "dr1")
     assert dr1.log.register.read().generation == 2
+
+
+@pytest.mark.parametrize("work", ["note_durable", "delete_prefix"])
+def test_a_primary_whose_disk_hangs_between_two_entries_steps_aside(
+    cluster: LogCluster, monkeypatch: pytest.MonkeyPatch, work: str
+) -> None:
+    """Its next entry waits for the writer then, so the machine knows of none that is unflushed."""
+    hangs, goes_on = threading.Event(), threading.Event()
+
+    def hang(*_: int) -> None:
+        hangs.set()
+        goes_on.wait()
+
+    cluster.start()
+    first = cluster.primary()
+    cluster.until_in_sync("n1", "n2")
+    monkeypatch.setattr(first.journal, work, hang)
+    first.append(b"kept")
+    with ThreadPoolExecutor(2) as threads:
+        try:
+            threads.submit(first.log.delete_prefix, 1)
+            assert hangs.wait(WAIT_S)
+            written = threads.submit(first.append, b"waits")
+            second = cluster.primary(other_than=first.name)
+            assert not written.result(WAIT_S)
+        finally:
+            goes_on.set()
+    assert list(second.journal.scan(1)) == [(1, b"kept")]
