@@ -7,22 +7,38 @@ namespace lockstep {
 
 inline constexpr uint64_t kGraceNs = 3'600ull * 1'000'000'000, kRetryNs = 60ull * 1'000'000'000;
 
-inline Int256 maintenance(State& s, uint32_t account_id, const Worth& w) {
+inline Int256 maintenance(State& s, uint32_t account_id, const Int256& gross) {
   const AccountLimits* limits = limits_of(s, account_id);
   if (!limits || limits->account_type != AccountType::MARGIN_) return {};
-  return share(w.gross, margins_bp(*limits).second);
+  return share(gross, margins_bp(*limits).second);
 }
 
 struct Judgement {
   Int256 equity, required;
   bool is_deficient;
 };
+// From the positions alone, not by `appraise`: between two sweeps nearly all marks move, and open
+// orders count for nothing here.
 inline Judgement judge_margin(State& s, uint32_t account_id, const std::string& currency) {
-  Worth w = appraise(s, account_id, s.currency_id(currency));
-  Int256 required = maintenance(s, account_id, w);
-  return {w.equity, required, required > Int256() && w.equity < required};
+  uint32_t currency_id = s.currency_id(currency);
+  Int256 equity = s.balance(account_id, currency_id), gross;
+  for (const Line* line : s.account(account_id)->lines()) {
+    if (!line->qty) continue;
+    const Listing& l = s.at(line->instrument_id);
+    if (l.currency_id != currency_id) continue;
+    Int256 value = securing_value(l.quoted_mark(), l, *line);
+    equity += equity_of(value, l, *line);
+    gross += abs(value);
+  }
+  Int256 required = maintenance(s, account_id, gross);
+  return {equity, required, required > Int256() && equity < required};
 }
 
+// The margin calls of one account: after a crash there are thousands of others.
+inline auto calls_of(const State& s, uint32_t account_id) {
+  using Calls = decltype(s.calls);
+  return Calls(s.calls.lower_bound({account_id, ""}), s.calls.lower_bound({account_id + 1, ""}));
+}
 inline void set_deadline(State& s, uint32_t account_id, const std::string& currency,
                          uint64_t deadline) {
   s.calls[{account_id, currency}] = deadline;
@@ -39,7 +55,7 @@ inline void end_margin_call(State& s, Emitter& out, uint32_t account_id,
   uint64_t deadline = found->second;
   s.calls.erase(found);
   bool others = false;
-  for (auto& [key, other] : s.calls) others |= key.first == account_id && other == deadline;
+  for (auto& [key, other] : calls_of(s, account_id)) others |= other == deadline;
   if (!others) s.timers.erase({deadline, TimerKind::LIQUIDATION, account_id});
   tell_margin_call(s, out, account_id, currency, status);
 }
@@ -69,8 +85,8 @@ inline void sweep(State& s, Emitter& out) {
   for (auto& [key, deadline] : s.calls) accounts.insert(key.first);
   for (uint32_t account_id : accounts) {
     std::set<std::string> currencies;
-    for (auto& [key, deadline] : s.calls)
-      if (key.first == account_id) currencies.insert(key.second);
+    for (const Line* line : s.account(account_id)->lines()) prefetch(line);
+    for (auto& [key, deadline] : calls_of(s, account_id)) currencies.insert(key.second);
     for (Line* line : s.account(account_id)->lines())
       if (line->qty) currencies.insert(s.listing(line->instrument_id)->currency);
     for (auto& currency : currencies) {
@@ -137,8 +153,8 @@ inline bool may_reduce(State& s, const Order& o) {
 // Timer LIQUIDATION: the calls of an account whose deadline has come.
 inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
   std::vector<std::string> due;
-  for (auto& [key, deadline] : s.calls)
-    if (key.first == account_id && deadline <= s.now_ns()) due.push_back(key.second);
+  for (auto& [key, deadline] : calls_of(s, account_id))
+    if (deadline <= s.now_ns()) due.push_back(key.second);
   for (auto& currency : due) {
     if (!judge_margin(s, account_id, currency).is_deficient) {
       end_margin_call(s, out, account_id, currency, MarginCallStatus::MET_);

@@ -224,7 +224,7 @@ class Queries {
     }
     auto call = s_.calls.find({account_id, currency});
     row(BalanceViewRow{w.cash, w.reserved(), power, w.equity, w.gross, initial,
-                       maintenance(s_, account_id, w),
+                       maintenance(s_, account_id, w.gross),
                        call == s_.calls.end() ? 0 : call->second, currency});
   }
 

@@ -73,6 +73,15 @@ inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
 inline Int256 position_value(const Listing& l, const Line& line) {
   return value_at(l.quoted_mark(), l, line);
 }
+// What is retired nobody can sell: it secures nothing.
+inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
+  Int256 value = value_at(mark, l, line);
+  return l.is_retired() ? min(value, Int256()) : value;
+}
+// Of a future: what it gained since it was last settled.
+inline Int256 equity_of(const Int256& value, const Listing& l, const Line& line) {
+  return l.is_future() && value ? value - line.cost : value;
+}
 
 // What a position and the orders of one side come to: long and buys, or both turned round. Orders that
 // only close the position are left out; those that turn it count whole, as closing it may lose what
@@ -90,8 +99,7 @@ inline Int256 side_case(i128 position, const Int256& value, i128 open_qty,
   if (stake.fee_ppm == Stakes::kFeeUnknown)
     stake.fee_ppm = worst_fee_ppm(schedule_of(s, l.id(), stake.owner->row.member_id));
   int64_t mark = s.stakes.mark_for(stake, l);
-  Int256 value = line.qty ? value_at(mark, l, line) : Int256();
-  if (l.is_retired()) value = min(value, Int256());  // nobody can sell it: it secures nothing
+  Int256 value = line.qty ? securing_value(mark, l, line) : Int256();
   Int256 buys = line.buy_value, sells = line.sell_value;
   i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
   if (change && change->side == Side::BUY_) {
@@ -106,7 +114,7 @@ inline Int256 side_case(i128 position, const Int256& value, i128 open_qty,
   Int256 worst = max(side_case(line.qty, value, buy_qty, buys),
                      side_case(-line.qty, -value, sell_qty, sold));
   Int256 buy_fees = fee_of(buys, stake.fee_ppm);
-  return {.equity = is_future && value ? value - line.cost : value,
+  return {.equity = equity_of(value, l, line),
           .gross = abs(value),
           .worst = max(worst, Int256()),
           .buys = is_future ? Int256() : buys,

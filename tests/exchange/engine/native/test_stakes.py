@@ -12,14 +12,18 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE, REFERENCE
+from exchange.model.auction_command import SetSchedule
 from exchange.model.batch import EventBatch
+from exchange.model.enums import Phase
 from exchange.model.event import AdminRejected, Rejected
 from exchange.model.event_scan import kinds_of
+from exchange.model.trading_rules import ScheduleStep
 from tests.bench.risk_workload import RiskWorkload
-from tests.exchange.engine.native.operator_desk import MEMBERS
+from tests.exchange.engine.native.operator_desk import MEMBERS, SECOND
 from tests.exchange.engine.native.test_same_bytes import opened
 from tests.fuzz.steps import Entry
 from tests.in_ci import often
+from tests.recorder import Recorder, buy, sell
 
 pytestmark = pytest.mark.skipif(
     NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
@@ -56,3 +60,20 @@ def test_accounts_that_only_their_orders_have_valued_are_the_same(seed: int) -> 
         assert not batch.of_kinds(kinds_of(Rejected, AdminRejected))
     for account in reference.accounts():
         assert native.portfolio(account.account_id) == reference.portfolio(account.account_id)
+
+
+def test_a_call_that_begins_by_itself_moves_the_mark() -> None:
+    """Quotes hold the mark in continuous trading only; nothing else changes at such a step."""
+    venue = Recorder(build_engine(NATIVE))
+    venue.open_market()
+    step = ScheduleStep(venue.ts_ns + SECOND, Phase.CLOSING_AUCTION, 60 * SECOND)
+    venue.send(SetSchedule(1, 0, (step,), "plan", "op"))
+    venue.send(buy(1, "a", 10, 900), sell(2, "b", 10, 900))
+    venue.send(buy(3, "bid", 10, 990), sell(3, "ask", 10, 1010))
+    equities = []
+    for _ in range(2):
+        portfolio = venue.engine.portfolio(1)
+        assert portfolio is not None
+        equities.append(portfolio.balances[0].equity)
+        venue.wait(SECOND)
+    assert equities == [10 * (990 - 900) * 10**9, 0]
