@@ -68,6 +68,9 @@ class Course:
                 desk.trades = record.event.trade_id
             elif isinstance(record.event, SessionChanged) and record.event.is_open:
                 desk.sessions = [*desk.sessions, record.event.session_id][-6:]
+                desk.session_of[record.event.member_id] = record.event.session_id
+            elif isinstance(record.event, SessionChanged):
+                desk.session_of.pop(record.event.member_id, None)
         self._entries += 1
         if self._entries % LIVE_EVERY_ENTRIES == 0:
             engine = self._twins.native

@@ -52,13 +52,15 @@ MEMBERS = 4
 class OperatorDesk:
     """Draws commands of operators, and members' commands that need no live order.
 
-    `trades` and `sessions` are what the market has seen; whoever runs it keeps them up to date.
+    `trades`, `sessions` and `session_of` (an open one by member) are what the market has seen;
+    whoever runs it keeps them up to date.
     """
 
     def __init__(self, chance: random.Random) -> None:
         self.chance = chance
         self.trades = 0
         self.sessions: list[int] = []
+        self.session_of: dict[int, int] = {}
         self.undo: list[c.Command] = []
         self._number = 0
         self._draws: list[Callable[[int], c.Command]] = [
@@ -116,7 +118,10 @@ class OperatorDesk:
         return self.chance.randint(0, len(INSTRUMENTS) + 1)
 
     def _phase(self, _: int) -> c.Command:
-        return c.SetPhase(self._instrument(), self.chance.choice(list(Phase)), *self._tail()[:2])
+        instrument_id = self._instrument()
+        self.undo.append(c.Resume(instrument_id, 0, 1, self._id(), "op", "on"))
+        self.undo.append(c.SetPhase(instrument_id, Phase.CONTINUOUS, self._id(), "op"))
+        return c.SetPhase(instrument_id, self.chance.choice(list(Phase)), *self._tail()[:2])
 
     def _halt(self, _: int) -> c.Command:
         instrument_id = self.chance.choice([0, self._instrument()])
@@ -247,6 +252,8 @@ class OperatorDesk:
         limits = MemberLimits(
             self._member(), pick([0, 0, 1]), pick([0, 0, 2]), pick([0, 5]), pick([0, 0, 3]), 0
         )
+        unbounded = MemberLimits(limits.member_id, limits.fee_tier)
+        self.undo.append(rc.SetMemberLimits(unbounded, self._id(), "op"))
         return rc.SetMemberLimits(limits, *self._tail()[:2])
 
     def _fees(self, _: int) -> c.Command:
@@ -321,7 +328,10 @@ class OperatorDesk:
             c.UpdateAccount(self._member(), pick([1, 1, 2]), self._id(), "op"),
             c.EpochStarted(self.chance.randint(1, 9), "node-1"),
         ]
-        return pick(options)
+        picked = pick(options)
+        if isinstance(picked, c.UpdateMember | c.UpdateAccount):
+            self.undo.append(msgspec.structs.replace(picked, standing=1, request_id=self._id()))
+        return picked
 
     def _split(self, _: int) -> c.Command:
         ratio = self.chance.choice([(2, 1), (1, 2), (3, 7), (10_001, 1), (0, 1), (1, 1)])

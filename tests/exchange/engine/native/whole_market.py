@@ -25,6 +25,7 @@ class WholeMarket:
         self.trader = SpecialTrader(chance)
         self.sent: list[c.Command] = []
         self.desk = OperatorDesk(chance)
+        self._undo_odds = chance.choice([0.02, 0.1, 0.3])  # some markets stand still for long
 
     def leap_ns(self) -> int:
         """How far the clock goes before the next entry."""
@@ -37,19 +38,27 @@ class WholeMarket:
 
     def record(self, now_ns: int) -> bytes:
         """The next command record, over any session or none."""
-        session_id = 0
-        if self.desk.sessions and self.chance.random() < 0.3:
-            session_id = self.chance.choice(self.desk.sessions)
         if self.chance.random() < 0.01:
             return self._noise()
-        return encode_command(self.command(now_ns), session_id)
+        command = self.command(now_ns)
+        return encode_command(command, self._session_of(command))
+
+    # Mostly none or the sender's own: over any other an order is refused at the first rung.
+    def _session_of(self, command: c.Command) -> int:
+        draw = self.chance.random()
+        if draw >= 0.3 or not self.desk.sessions:
+            return 0
+        if draw < 0.03:
+            return self.chance.choice(self.desk.sessions)
+        member_id = getattr(getattr(command, "order", command), "member_id", 0)
+        return self.desk.session_of.get(member_id, 0)
 
     def command(self, now_ns: int) -> c.Command:
         """The next command."""
         draw = self.chance.random()
         if draw < 0.04 and self.sent:
             return self.chance.choice(self.sent[-60:])
-        if self.desk.undo and self.chance.random() < 0.06:
+        if self.chance.random() < self._undo_odds * len(self.desk.undo):
             return self.desk.undo.pop()
         if draw < 0.80:
             command = self._spread(self.trader.command(now_ns))
