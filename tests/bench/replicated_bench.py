@@ -8,7 +8,9 @@ they would work in the turn of the one node.
 
 Throughput is what a system gives when it never waits for its client, so FULL messages are in flight
 on both. With FEW one node is as fast, while the cluster, whose answers take longer, idles for a
-tenth of the time: `replicated.throughput_share_few` shows what such a client gets.
+tenth of the time: `replicated.throughput_share_few` shows what such a client gets. Both are measured
+with the Python client, which takes a core for itself and holds the one node back;
+`replicated.throughput_share_bytes` is the share under a load that does not.
 
 The stream alone has no engine: two replicators with TLS links, journals and fsync, in this process,
 so both share one interpreter.
@@ -22,11 +24,12 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from operator import truediv
 from pathlib import Path
 
 from chaos.cluster import Cluster
 from chaos.site import loopback
-from exchange.client import AsyncClient, OrderSession
+from exchange.client import AsyncClient
 from exchange.node import SWITCH_INTERVAL_S
 from replication.identity import DR
 from tests.bench.figures import Report
@@ -37,7 +40,7 @@ from tests.bench.stream_pair import StreamPair
 
 TURN = 50
 WARM_UP = 50
-TURNS = 5
+TURNS = 15
 REST_S = 0.5
 MESSAGE_COMMANDS = 1000
 FULL = 8
@@ -58,11 +61,12 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
     ):
         alone, replicated = asyncio.run(_orders(node.endpoint, cluster.endpoints, rounds))
         full, few = (
-            asyncio.run(_messages(node.endpoint, cluster.endpoints, turns, messages, window))
-            for window in (FULL, FEW)
+            asyncio.run(_messages(node.endpoint, cluster.endpoints, count, messages, window))
+            for window, count in ((FULL, turns), (FEW, -(-turns // 3)))
         )
         primary = asyncio.run(_primary(cluster))
-        _bytes(report, "replicated", primary, 0, quick=quick)
+        of_one = _bytes(report, "alone", node.endpoint, 0, quick=quick)
+        of_four = _bytes(report, "replicated", primary, 0, quick=quick)
         for process in cluster.processes.values():
             if process.node.kind == DR:
                 process.kill()
@@ -75,9 +79,11 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
     report.rate("replicated.n1000.alone.orders_per_s", one, note=f"one node, {FULL} in flight")
     report.rate("replicated.n1000.orders_per_s", four, note="cluster, in turns with it")
     for name, rates, window in (("share", full, FULL), ("share_few", few, FEW)):
-        share = statistics.median(rates[1]) / statistics.median(rates[0])
-        note = f"cluster over one node, {window} messages in flight"
+        share = statistics.median(map(truediv, rates[1], rates[0]))
+        note = f"cluster over one node, turn by turn; Python client, {window} messages in flight"
         report.value(f"replicated.throughput_{name}", [share], "ratio", note=note)
+    note = "the same of bytes made before: the client takes little of the machine"
+    report.value("replicated.throughput_share_bytes", [of_four / of_one], "ratio", note=note)
     _stream(report, directory, quick=quick)
 
 
@@ -95,7 +101,9 @@ def served_cluster(directory: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-def _bytes(report: Report, name: str, endpoint: str, seed: int, *, quick: bool) -> None:
+def _bytes(report: Report, name: str, endpoint: str, seed: int, *, quick: bool) -> float:
+    """`pipeline.NAME.*`; orders a second with MESSAGE_COMMANDS in a message."""
+    medians = {}
     for size, orders in ORDERS.items():
         load = load_of(size, orders // 40 if quick else orders // 2)
         runs = run_load(endpoint, load._replace(runs=1 if quick else RUNS, seed=seed + size))
@@ -104,6 +112,8 @@ def _bytes(report: Report, name: str, endpoint: str, seed: int, *, quick: bool) 
         )
         rates = [run.rate for run in runs]
         report.rate(f"pipeline.{name}.n{size}.orders_per_s", rates, note=note)
+        medians[size] = statistics.median(rates)
+    return medians[MESSAGE_COMMANDS]
 
 
 async def _primary(cluster: Cluster) -> str:
@@ -150,19 +160,15 @@ async def _messages(
         one.order_session() as first,
         many.order_session() as second,
     ):
-        flows = tuple(OrderFlow(f"t{window}", 2) for _ in rates)
+        flow = OrderFlow(f"t{window}", 2)
         for _ in range(turns):
-            for session, flow, kept in zip((first, second), flows, rates, strict=True):
-                kept.append(await _rate(session, flow, messages, window))
+            tape = [flow.take(MESSAGE_COMMANDS) for _ in range(messages)]
+            for session, kept in zip((first, second), rates, strict=True):
+                began = time.perf_counter()
+                await closed_loop(session, tape, window)
+                kept.append(messages * MESSAGE_COMMANDS / (time.perf_counter() - began))
                 await asyncio.sleep(REST_S)
     return rates
-
-
-async def _rate(session: OrderSession, flow: OrderFlow, messages: int, window: int) -> float:
-    tape = [flow.take(MESSAGE_COMMANDS) for _ in range(messages)]
-    began = time.perf_counter()
-    await closed_loop(session, tape, window)
-    return messages * MESSAGE_COMMANDS / (time.perf_counter() - began)
 
 
 def _stream(report: Report, directory: Path, *, quick: bool) -> None:
