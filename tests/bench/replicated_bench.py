@@ -8,8 +8,8 @@ they would work in the turn of the one node.
 
 Throughput is what a system gives when it never waits for its client, so FULL messages are in flight
 on both. With FEW one node is as fast, while the cluster, whose answers take longer, idles for a
-tenth of the time: `replicated.throughput_share_few` shows what such a client gets. Both are measured
-with the Python client, which takes a core for itself and holds the one node back;
+tenth of the time: `replicated.throughput_share_few` shows what such a client gets. Both are
+measured with the Python client, which takes a core for itself and holds the one node back;
 `replicated.throughput_share_bytes` is the share under a load that does not.
 
 The stream alone has no engine: two replicators with TLS links, journals and fsync, in this process,
