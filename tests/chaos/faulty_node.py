@@ -104,7 +104,7 @@ def believing() -> None:
 def patient() -> None:
     """Never look at how long a flush takes."""
 
-    def look_away(self: Primary) -> None:
+    def look_away(self: Primary, **_: bool) -> None:
         pass
 
     Primary._watch_disk = look_away  # type: ignore[method-assign]  # noqa: SLF001 - as above
