@@ -25,7 +25,7 @@ from exchange.client.endpoints import (
 )
 from exchange.client.errors import Fault, read_fault
 from exchange.client.retry import Attempts
-from exchange.client.route import Line, NeverConnects, Route
+from exchange.client.route import Line, NeverConnects, Route, is_cancelled
 from exchange.client.unreached import why_unreached
 from exchange.model.instrument import NAME_PATTERN
 
@@ -295,12 +295,6 @@ class Caller:
     def _not_reached(self, why: str) -> Fault:
         message = f"no exchange serves at {', '.join(self.endpoints)}: {why}"
         return Fault("UNAVAILABLE", "NOT_REACHED", message)
-
-
-def is_cancelled() -> bool:
-    """Whether this task is asked to end. If not, a CancelledError means that its call was ended."""
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
 
 
 def _credentials(member: str | None, operator: str | None, token: str | None) -> Metadata:

@@ -250,12 +250,22 @@ class Route:
         return line
 
 
+def is_cancelled() -> bool:
+    """Whether this task is asked to end. If not, a CancelledError means that its call was ended."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
+
+
 async def _ask(channel: grpc.aio.Channel, *, waits: bool) -> str:
     ask: Any = channel.unary_unary(HEALTH_CHECK)
     try:
         await ask(b"", timeout=PROBLEM_S, wait_for_ready=waits)
     except grpc.aio.AioRpcError as error:
         return error.details() or error.code().name
+    except asyncio.CancelledError:
+        if is_cancelled():
+            raise
+        return grpc.StatusCode.CANCELLED.name  # another task closed the channel
     return ""
 
 

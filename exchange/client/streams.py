@@ -16,9 +16,10 @@ from typing import Any, Generic, Protocol, Self, TypeVar, cast
 
 import grpc
 
-from exchange.client.caller import CLIENT_CLOSED, Caller, is_cancelled
+from exchange.client.caller import CLIENT_CLOSED, Caller
 from exchange.client.errors import Fault, UnavailableError, read_fault
 from exchange.client.retry import Attempts
+from exchange.client.route import is_cancelled
 
 SILENCE_S = 15.0
 SLOW_READER = "SLOW_READER"

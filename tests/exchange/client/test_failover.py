@@ -307,3 +307,20 @@ async def test_a_stream_waits_for_a_node_that_is_behind_but_not_for_one_that_nev
 
     with pytest.raises(SeqNotAvailableError):
         await anext(messages_of(alice, never_there, 8))
+
+
+@pytest.mark.parametrize("passes", range(3))
+async def test_who_waits_on_a_line_that_another_call_leaves_is_not_cancelled(passes: int) -> None:
+    """It was just asking why the line does not connect; its task ended without a word."""
+    route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
+    line, failed = route.current, grpc.ChannelConnectivity.TRANSIENT_FAILURE
+    while (state := line.channel.get_state(try_to_connect=True)) is not failed:
+        await line.channel.wait_for_state_change(state)
+    waiting = asyncio.create_task(route.ready(asyncio.get_running_loop().time() + 0.3))
+    for _ in range(passes):
+        await asyncio.sleep(0)
+    route.on_fault(Fault("DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", ""), line)
+    await asyncio.wait([waiting])
+    await route.close()
+    assert not waiting.cancelled()
+    assert isinstance(waiting.exception(), TimeoutError)
