@@ -32,6 +32,7 @@ from replication.protocol.primary import Primary
 from storage.data_directory import DataDirectory
 from storage.env import WriteTransaction
 from storage.errors import DiskFaultError
+from storage.journal import LmdbJournal
 from storage.marker import MARKER_FILE
 
 WRITE_S = 0.02
@@ -111,7 +112,7 @@ def patient() -> None:
 
 
 def careless() -> None:
-    """Take every failed transaction for a good one."""
+    """Take every failed transaction, and every failed write of the log, for a good one."""
     leave = WriteTransaction.__exit__
 
     def leave_content(self: WriteTransaction, *why: Any) -> Literal[False]:
@@ -120,7 +121,13 @@ def careless() -> None:
         self._env._fault = None  # noqa: SLF001 - the very place
         return False
 
+    def write_content(self: LmdbJournal, write: Any, *arguments: Any) -> Any:
+        with suppress(OSError):
+            return write(*arguments)
+        return None
+
     WriteTransaction.__exit__ = leave_content  # type: ignore[method-assign]
+    LmdbJournal._on_disk = write_content  # type: ignore[method-assign]  # noqa: SLF001 - the same
 
 
 def reckless() -> None:
