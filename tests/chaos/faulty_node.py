@@ -127,7 +127,7 @@ def careless() -> None:
         return None
 
     WriteTransaction.__exit__ = leave_content  # type: ignore[method-assign]
-    LmdbJournal._on_disk = write_content  # type: ignore[method-assign]  # noqa: SLF001 - the same
+    LmdbJournal._on_disk = write_content  # type: ignore[assignment]  # noqa: SLF001 - the same
 
 
 def reckless() -> None:
