@@ -73,9 +73,7 @@ class GuardedReplica(PublishedLog):
         self._send()
 
     def _flushed(self, index: int, digest: bytes) -> None:
-        with self._lock:
-            self._take(self._replica.on_durable(self._clock_ns(), index, digest))
-        self._send()
+        self._step(lambda now_ns: self._replica.on_durable(now_ns, index, digest))
 
     def _asked(self, give: Callable[[int, int], Effects]) -> Future[tuple[bool, str]]:
         answer: Future[tuple[bool, str]] = Future()

@@ -17,7 +17,7 @@ from typing import TypeVar
 import msgspec
 
 from exchange.engine.port import Engine
-from exchange.errors import InvariantViolation
+from exchange.errors import check
 from exchange.model.batch import EventBatch
 from exchange.model.codec import BatchStatus
 from exchange.sequencer.ports import ReplicatedLog
@@ -135,10 +135,12 @@ class Applier:
         batch = EventBatch(self._engine.apply(draft.entry))
         timer_ns = self._engine.next_timer_ns()
         head = batch.head
-        if head.status != BatchStatus.APPLIED or head.log_index != draft.log_index:
-            raise InvariantViolation(
-                "ENTRY_NOT_APPLIED", log_index=draft.log_index, status=head.status
-            )
+        check(
+            head.status == BatchStatus.APPLIED and head.log_index == draft.log_index,
+            "ENTRY_NOT_APPLIED",
+            log_index=draft.log_index,
+            status=head.status,
+        )
         with self._lock:
             self.timer_ns = timer_ns
             self.applied_index = draft.log_index
