@@ -30,6 +30,8 @@ OPT_IN = {
 }
 SEED = pytest.StashKey[int]()
 
+pytest.register_assert_rewrite("tests.properties")  # a judge that objects shows the values
+
 # deadline: two shared cores stall any example for longer than it takes; pytest-timeout is the bound
 settings.register_profile("dev", deadline=None, max_examples=50)
 settings.register_profile(

@@ -15,13 +15,16 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
 from exchange.model import command as c
+from exchange.model import risk_command as rc
+from exchange.model.auction_event import Uncrossed
 from exchange.model.codec import EventRecord
 from exchange.model.command import CommandKind
+from exchange.model.enums import OrdType, Phase
 from exchange.model.records import COMMANDS
 from tests.in_ci import often
 from tests.properties.whole_judge import WholeJudge
 from tests.properties.whole_trader import SECOND, WholeTrader
-from tests.recorder import buy
+from tests.recorder import ABC, buy, sell
 
 RUNS = 4
 ENTRIES = 700
@@ -113,6 +116,39 @@ def test_a_long_run_restored_at_every_kth_entry(number: int, seed: int) -> None:
     if not number:
         assert {"Trade", "Triggered", "TermsChanged", "Uncrossed"} <= set(run.told)
         assert run.judge.uncrosses.count
+
+
+@pytest.mark.parametrize(
+    ("revisions", "price"),
+    [
+        ([(2, 0)], 990),
+        ([(1, 0)], 980),
+        ([(2, 970)], 970),
+        ([(1, 970), (2, 0)], 970),
+        ([(1, 0), (2, 0)], ABC.reference_price),
+    ],
+)
+def test_market_orders_meet_at_the_last_price_that_stands(
+    revisions: list[tuple[int, int]], price: int
+) -> None:
+    """R6.2, R9.4, for engines and judge. A revision is a trade_id and its new price, 0 = bust."""
+    judge = WholeJudge()
+    judge.restore()
+    judge.restore()
+    tail = judge.desk.tail
+    for traded in (990, 980):
+        judge.apply([buy(2, f"b{traded}", 10, traded), sell(3, f"s{traded}", 10, traded)])
+    for trade_id, corrected in revisions:
+        if corrected:
+            judge.apply([rc.CorrectTrade(trade_id, corrected, 0, *tail(), "error")])
+        else:
+            judge.apply([rc.BustTrade(trade_id, *tail(), "error")])
+    judge.apply([c.SetPhase(1, Phase.VOLATILITY_AUCTION, *tail())])
+    judge.apply([side(3, side.__name__, 10, 0, ord_type=OrdType.MARKET) for side in (buy, sell)])
+
+    records = judge.apply([c.SetPhase(1, Phase.CONTINUOUS, *tail())])
+
+    assert [r.event.price for r in records if isinstance(r.event, Uncrossed)] == [price]
 
 
 def test_every_kind_of_command_is_drawn() -> None:

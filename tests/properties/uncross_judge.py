@@ -15,8 +15,6 @@ from exchange.model import auction_event as ae
 from exchange.model import event as e
 from exchange.model import risk_event as re
 from exchange.model.band import Band
-from exchange.model.corporate_action import InstrumentSplit
-from exchange.model.dark import is_dark
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.terms import NO_TERMS, OrderTerms
 from tests.properties.auction_oracle import (
@@ -25,6 +23,7 @@ from tests.properties.auction_oracle import (
     price_by_brute_force,
     those_of_pairs,
 )
+from tests.properties.last_prices import LastPrices
 from tests.properties.market_folds import MarketFolds
 
 _STOPS = {
@@ -38,10 +37,11 @@ _STOPS = {
 class UncrossJudge:
     """Follows the events of a run; `count` and `allocated` say how many it judged, and how far."""
 
-    def __init__(self, folds: MarketFolds) -> None:
+    def __init__(self, folds: MarketFolds, prices: LastPrices) -> None:
         self.count = 0
         self.allocated = 0
         self._folds = folds
+        self._prices = prices
         self._terms: dict[int, OrderTerms] = {}
         self._linked: dict[int, int] = {}
         self._names: dict[tuple[int, str], int] = {}
@@ -49,11 +49,8 @@ class UncrossJudge:
         self._moved: set[int] = set()
         self._bounded: set[int] = set()
         self._places: dict[int, int] = {}
-        self._reference: dict[int, int] = {}
-        self._last: dict[int, int] = {}
         self._ticks: dict[int, int] = {}
         self._bands: dict[int, Band] = {}
-        self._traded: set[int] = set()
         self._before: list[Gathered] | None = None
         self._reference_before = 0
         self._printed: list[e.Trade] = []
@@ -75,9 +72,6 @@ class UncrossJudge:
         """Take note of an event."""
         match event:
             case e.Trade():
-                if not is_dark(event.buy.flags):
-                    self._last[event.instrument_id] = event.price
-                    self._traded.add(event.instrument_id)
                 if event.aggressor:
                     self._moved |= {event.buy.order_id, event.sell.order_id}
                 else:
@@ -104,15 +98,7 @@ class UncrossJudge:
 
     def _note_venue(self, event: e.Event) -> None:
         match event:
-            case ae.IndexChanged():
-                self._last[event.instrument_id] = event.price
-                self._traded.add(event.instrument_id)
-            case e.TradingDayChanged():
-                self._traded.clear()
-            case InstrumentSplit():
-                self._last[event.instrument_id] = event.last_price
             case e.InstrumentChanged(instrument=instrument):
-                self._reference[instrument.instrument_id] = instrument.reference_price
                 self._ticks[instrument.instrument_id] = instrument.tick_size
                 self._bands[instrument.instrument_id] = instrument.band()
             case re.AccountLimitsChanged(limits=limits):
@@ -143,8 +129,7 @@ class UncrossJudge:
         )
 
     def _gather(self, number: int) -> None:
-        last = self._last.get(number, 0)
-        self._reference_before = last if number in self._traded else self._reference[number] or last
+        self._reference_before = self._prices.for_auction(number)
         self._before = [
             Gathered(
                 self._places[x.order_id],

@@ -8,6 +8,7 @@ Room: the comparison, for R11 and the invariants I3, I8 and I9. After each entry
 - I9: no book is crossed in CONTINUOUS; no plain order is passed over by price or by time;
 - I9: money, positions and reservations are the sums of what the events moved (`RiskAudit`);
 - R8.11: no trade overdraws a cash account;
+- R9.4: the last price is that of the newest trade that stands;
 - R6.2, R6.3: each uncross is what trying every price finds, with every order type;
 - I3: engines that were restored from a snapshot, run beside this one, give the same bytes; the
   native engine too, where it is built.
@@ -27,6 +28,7 @@ from exchange.model.batch import EventBatch
 from exchange.model.codec import COMMAND_NO_TIMER, EventRecord
 from exchange.model.enums import OrdType, Phase, Side, TimeInForce
 from exchange.model.risk import AccountType
+from tests.properties.last_prices import LastPrices
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.risk_audit import RiskAudit
 from tests.properties.uncross_judge import UncrossJudge
@@ -50,7 +52,8 @@ class WholeJudge:
         self.desk = RiskDesk()
         self.folds = MarketFolds()
         self.audit = RiskAudit()
-        self.uncrosses = UncrossJudge(self.folds)
+        self.prices = LastPrices()
+        self.uncrosses = UncrossJudge(self.folds, self.prices)
         self.restored: list[Engine] = []
         self._places: dict[int, int] = {}
         self._plain: set[int] = set()
@@ -127,6 +130,7 @@ class WholeJudge:
                 self._nobody_was_passed_over(event)
             self._note(event)
             self.folds.fold([record])
+            self.prices.fold(event)
             self.uncrosses.after(event)
             self.audit.fold([record])
 
@@ -176,6 +180,7 @@ class WholeJudge:
             best = (*(bids or [(0, 0)])[0][:2], *(asks or [(0, 0)])[0][:2])
             assert self.folds.bbo.get(number, (0, 0, 0, 0)) == best
             assert self.folds.phases.get(number, Phase.CLOSED) == view.phase
+            assert self.prices.last(number) == view.last_price
             if view.phase == Phase.CONTINUOUS and bids and asks:
                 assert bids[0][0] < asks[0][0]
         orders = engine.orders(0, 0, 0, 100_000, live=False)
