@@ -12,6 +12,7 @@ entry from genesis, and the folds of this package; nothing of the node's state i
 | log index and event seq go up by one; epochs and time never go back        | I5        |
 | what a stream of executions told = the member's events, all, in order      | I8        |
 | quantities, positions, live orders and the fed book add up; never crossed  | I9        |
+| every command has an outcome in the end                                    | I12       |
 """
 
 from __future__ import annotations
@@ -107,7 +108,7 @@ class Checker:
     def check_unresolved(self, commands: Sequence[Sent]) -> None:
         """None may be left without an outcome once all were sent again."""
         for command in commands:
-            self.found("I2", f"{command.key} is {command.state.value} at the end")
+            self.found("I12", f"{command.key} is {command.state.value} at the end")
 
     def check_cut(self, name: str, cut: Iterable[tuple[int, bytes]], log: Sequence[bytes]) -> None:
         """What a node cut from its log must not be in the log, whose entries are given from 1."""

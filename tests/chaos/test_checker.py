@@ -217,7 +217,7 @@ def test_a_command_without_an_outcome_is_caught(journal: list[bytes], history: H
     history.sent(Key("bob", "b2"), "submit")
     history.unknown(Key("bob", "b2"))
 
-    assert invariants(check(journal, history)) == {"I2"}
+    assert invariants(check(journal, history)) == {"I12"}
 
 
 def test_a_missing_entry_is_caught(journal: list[bytes], history: History) -> None:
