@@ -142,7 +142,9 @@ def test_whatever_returned_before_a_power_loss_is_there_after_it(
     with node.disk.beneath():
         (node.log / "wal").unlink()
         node.begin()
-        for _ in range(CALLS):
+        for count in range(10 * CALLS):
+            if count >= CALLS and all(node.losses.values()):
+                break
             one_call(node, chance)
         node.stop()
     assert min(node.losses.values()) > 0

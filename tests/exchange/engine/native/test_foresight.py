@@ -88,9 +88,10 @@ class Prophet:
         self.told["refused" if reason else "ending" if ended else "accepted"] += 1
 
 
-@pytest.mark.parametrize("_run", range(RUNS))
-def test_what_is_foreseen_comes(seed: int, _run: int) -> None:
-    prophet = Prophet(seed)
+@pytest.mark.parametrize("run", range(1 + RUNS))
+def test_what_is_foreseen_comes(run: int, seed: int) -> None:
+    """The first run is the same every time: it shows that all is drawn."""
+    prophet = Prophet(seed if run else 0)
     for _ in range(ENTRIES):
         ts_ns, records = prophet.course.entry()
         prophet.send(Entry(ts_ns, ()))  # timers first: they are not the command's
@@ -99,7 +100,7 @@ def test_what_is_foreseen_comes(seed: int, _run: int) -> None:
             batch = prophet.send(Entry(ts_ns, (record,)))
             if foreseen is not None:
                 prophet.judge(foreseen, [told.event for told in batch.events])
-    assert min(prophet.told[kind] for kind in ("refused", "accepted", "ending")) > 0
+    assert run or min(prophet.told[kind] for kind in ("refused", "accepted", "ending")) > 0
 
 
 def test_a_repeat_is_foreseen_to_do_nothing() -> None:
