@@ -1,5 +1,5 @@
 // What each line adds to the worth of its account, kept until the line or its mark changes: an order
-// is checked in the same time whether its account trades one instrument or ten thousand.
+// is checked by valuing the lines that changed since the last one, however many its account has.
 //
 // No part of the state: the sums are always those that valuing every line anew would give. So
 // whoever changes what `sums_of` (valuation.hpp) reads says so here. An account that nobody has
