@@ -9,4 +9,4 @@ from __future__ import annotations
 
 from typing import Final
 
-ENGINE_VERSION: Final = 7
+ENGINE_VERSION: Final = 8

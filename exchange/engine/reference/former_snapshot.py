@@ -3,7 +3,7 @@
 Room: what `exctl journal upgrade` needs to take over the state of older programs. It knows one
 format, the one before `canonical.SNAPSHOT_FORMAT`: whoever raises that writes this file anew, and
 what is older still goes through the program in between. Format 1 is that of engine versions 3 to 5;
-versions 6 and 7 have the one of today.
+versions 6 to 8 have the one of today.
 
 | row                    | new field, the last of the fixed ones | which says                    |
 |------------------------|---------------------------------------|-------------------------------|

@@ -14,7 +14,8 @@ Room: one course for every order that comes in: a new one, a replaced one (R4.4)
 - MARKET_TO_LIMIT takes the best opposite price as its limit (the displayed one; if all is hidden,
   the tick at or beyond it): so what it does not fill rests at the price of its last execution. A
   price beyond its reach (R8.7) or the static band (R7.1) is none. If that interrupts trading (R7.2)
-  it has no limit yet, and waits for the price of the auction.
+  it has no limit yet, and waits for the price of the auction; but one that was restated on its way
+  (R5) keeps the limit which that report told (R11.2).
 
 What is left rests, or is canceled, UNFILLED_REMAINDER: IOC, MARKET, a released STOP, and a
 MARKET_TO_LIMIT that executed nothing. In a call phase, also one that it interrupted trading with
@@ -71,12 +72,15 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
         if not order.price:
             cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
             return
+    entered_qty = order.order_qty
     match(state, out, listing, order)
     if not order.leaves_qty:
         return
     waits = not matches or listing.phase == _VOLATILITY_AUCTION
     if waits and converts and not order.cum_qty:
-        order.price, converts = 0, False  # it takes the price of the auction
+        if order.order_qty == entered_qty:
+            order.price = 0  # no report has told its limit: it takes the price of the auction
+        converts = False
     never_rests = order.time_in_force == _IOC or not (order.price or waits)
     if never_rests or (converts and not order.cum_qty):
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)

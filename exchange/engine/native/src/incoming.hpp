@@ -73,11 +73,13 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
     s.set_price(o, best_limit(s, l, o));
     if (!o->price) return cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   }
+  auto entered_qty = o->order_qty;
   match(s, out, l, o);
   if (!o->leaves_qty) return;
   bool waits = !matches || l.phase == Phase::VOLATILITY_AUCTION_;
   if (waits && converts && !o->cum_qty) {
-    s.set_price(o, 0);  // it takes the price of the auction
+    // Unless a restatement has told its limit, it takes the price of the auction.
+    if (o->order_qty == entered_qty) s.set_price(o, 0);
     converts = false;
   }
   bool never_rests = o->time_in_force == TimeInForce::IOC_ || !(o->price || waits);
