@@ -35,6 +35,18 @@ class SpecialTrader:
         self.live: list[tuple[int, int, str]] = []
         self._names = 0
         self._halted: list[int] = []
+        self._reach = 8
+        self._kinds = list(_KINDS)
+        self._stp_modes = [0, *StpMode]
+
+    def favour_a_few(self) -> None:
+        """From now on most orders are plain or of three other kinds, and have one STP mode.
+
+        Their prices cross more often.
+        """
+        self._reach = 3
+        self._kinds += 15 * ["plain", "limit", *self.chance.sample(list(_KINDS), 3)]
+        self._stp_modes += 10 * [self.chance.choice(list(StpMode))]
 
     def command(self, now_ns: int) -> c.Command:
         """The next command."""
@@ -58,13 +70,13 @@ class SpecialTrader:
         self._names += 1
         return f"s{self._names}"
 
-    def _price(self, side: int, reach: int = 8) -> int:
-        away = self.chance.randint(-3, reach) * TICK
+    def _price(self, side: int) -> int:
+        away = self.chance.randint(-3, self._reach) * TICK
         return MIDDLE - away if side == Side.BUY else MIDDLE + away
 
     def _order(self, now_ns: int) -> c.Command:
         chance = self.chance
-        kind = chance.choice(list(_KINDS))
+        kind = chance.choice(self._kinds)
         side = chance.choice(list(Side))
         tif = chance.choice([TimeInForce.DAY] * 5 + [TimeInForce.GTC, TimeInForce.GTD])
         ord_type, flags, drawn = _KINDS[kind](self, side)
@@ -84,7 +96,7 @@ class SpecialTrader:
             side=side,
             ord_type=ord_type,
             time_in_force=tif,
-            stp=chance.choice([0, *StpMode]),
+            stp=chance.choice(self._stp_modes),
             flags=flags,
             order_qty=LOT * chance.randint(2, 30),
             price=price,

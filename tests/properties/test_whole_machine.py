@@ -27,6 +27,7 @@ from tests.properties.whole_trader import SECOND, WholeTrader
 from tests.recorder import ABC, buy, sell
 
 RUNS = 4
+NARROW_RUNS = 50
 ENTRIES = 700
 EVERY = 23
 CHANCES = st.randoms(use_true_random=False)
@@ -97,6 +98,16 @@ class Run:
         self.told.update(type(record.event).__name__ for record in records)
         return records
 
+    def to_the_end(self) -> None:
+        """All entries, with engines restored on the way, and then a replay of the log."""
+        for step in range(ENTRIES):
+            self.step()
+            if step % EVERY == 0:
+                self.judge.assert_same_state()
+                self.judge.restore()
+        self.judge.assert_same_state()
+        self.judge.assert_log_replays()
+
 
 @pytest.mark.parametrize("number", range(RUNS))
 def test_a_long_run_restored_at_every_kth_entry(number: int, seed: int) -> None:
@@ -105,17 +116,23 @@ def test_a_long_run_restored_at_every_kth_entry(number: int, seed: int) -> None:
     The first run is the same every time: it shows that all is drawn.
     """
     run = Run(seed if number else 0)
-    for step in range(ENTRIES):
-        run.step()
-        if step % EVERY == 0:
-            run.judge.assert_same_state()
-            run.judge.restore()
-    run.judge.assert_same_state()
-    run.judge.assert_log_replays()
+    run.to_the_end()
 
     if not number:
         assert {"Trade", "Triggered", "TermsChanged", "Uncrossed"} <= set(run.told)
         assert run.judge.uncrosses.count
+
+
+@pytest.mark.parametrize(
+    "number", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, NARROW_RUNS))]
+)
+def test_a_long_run_that_favours_a_few_kinds(number: int, seed: int) -> None:
+    """R11, I3, I8, I9 where rare things meet. The first run is the same every time."""
+    run = Run(seed if number else 0)
+    run.trader.favour_a_few()
+    run.to_the_end()
+
+    assert number or run.told["Trade"] > ENTRIES // 10
 
 
 @pytest.mark.parametrize(

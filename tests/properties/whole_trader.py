@@ -80,6 +80,15 @@ class WholeTrader:
         self._orders = SpecialTrader(chance)
         self._sent: list[c.Command] = []
         self._used = 0
+        self._favoured: list[K] = []
+
+    def favour_a_few(self) -> None:
+        """From now on a few kinds of orders and of operators' commands come far more often.
+
+        What needs three rare things at once is hardly ever drawn from all of them (swarm testing).
+        """
+        self._orders.favour_a_few()
+        self._favoured = [K.SET_TRADING_RULES, *self.chance.sample(list(_OPERATORS), 3)]
 
     def entry(self, chance: random.Random | None = None) -> list[c.Command]:
         """The commands of the next entry, mostly one."""
@@ -127,6 +136,10 @@ class WholeTrader:
         is_open = phases == [Phase.CONTINUOUS] * len(phases)
         if not is_open and self.chance.random() < 0.25:
             return self._in_order()
+        if self._favoured and self.chance.random() < 0.7:
+            if self.chance.random() < 0.05:
+                return [_OPERATORS[self.chance.choice(self._favoured)](self)]
+            return [self._member_command()]
         draw = self.chance.random()
         if draw < 0.87:
             return [self._member_command()]
@@ -265,14 +278,19 @@ class WholeTrader:
         )
 
     def rules(self) -> ac.SetTradingRules:
-        """Trading rules with short calls and a breaker that trips."""
+        """Trading rules with short calls and a breaker that trips.
+
+        Only instrument 2 may become an index: nobody trades one (R7.3).
+        """
+        number = self.number(1, 3)
+        scopes = [scope for scope in BreakerScope if scope != BreakerScope.MARKET or number == 2]
         changed = msgspec.structs.replace(
-            default_rules(self.number(1, 3)),
+            default_rules(number),
             dynamic_band_bp=self.chance.choice([0, 0, 200, 600]),
             dynamic_window_ns=SECOND,
             volatility_call_ns=2 * SECOND,
             random_end_max_ns=self.chance.choice([0, SECOND]),
-            breaker_scope=self.chance.choice([*BreakerScope, BreakerScope.NONE]).value,
+            breaker_scope=self.chance.choice([*scopes, BreakerScope.NONE]).value,
             breaker_1_bp=300,
             breaker_2_bp=500,
             breaker_3_bp=self.chance.choice([501, 2_000]),
