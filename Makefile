@@ -12,7 +12,8 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.setup-stamp
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
-CODE := $(wildcard exchange storage replication cli chaos) examples tests
+SOURCE := exchange storage replication cli chaos examples
+CODE := $(SOURCE) tests
 PROTOS = $(shell find proto/exchange -name '*.proto' | LC_ALL=C sort)
 ARGS ?=
 PY ?=
@@ -29,9 +30,16 @@ run: $(STAMP) ## set up, start a cluster of four on loopback until Ctrl-C; ARGS=
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
 ##@ Check
-.PHONY: test e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint proto-check warnings
-test: $(STAMP) ## all tests but those marked long, root or bench; skips are printed with reasons
+.PHONY: test test-slow conformance e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint proto-check warnings
+test: $(STAMP) ## the quick tests; skips are printed with reasons
 	$(BIN)/python -m pytest -n 2 $(ARGS)
+
+test-slow: $(STAMP) ## long repetitions and multi-process runs
+	$(BIN)/python -m pytest -n 2 -m slow $(ARGS)
+
+conformance: $(STAMP) ## outside clients and servers; LOCKSTEP_TEST_DATA names the public test files
+	tests/conformance/install $(BIN)/python
+	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(ARGS)
 
 e2e-long: $(STAMP) ## the tests that take minutes
 	$(BIN)/python -m pytest -m long $(ARGS)
@@ -68,7 +76,7 @@ lint: $(STAMP) ## ruff, mypy --strict, buf lint, generated stubs equal proto/, w
 	check() { echo "$$*"; "$$@" || failed="$$failed, $$1 $${2:-}"; }; \
 	check $(BIN)/ruff check .; \
 	check $(BIN)/ruff format --check .; \
-	check $(BIN)/mypy --strict $(CODE); \
+	check $(BIN)/mypy --strict $(SOURCE); \
 	check $(BIN)/buf lint proto; \
 	check $(MAKE) --no-print-directory proto-check; \
 	check $(MAKE) --no-print-directory warnings; \
@@ -79,7 +87,7 @@ warnings: $(STAMP) ## fail where g++ warns of the native sources, as strict as i
 	include=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_paths()["include"])'); \
 	printf '%s\n' engine gateway model | xargs -P 2 -I ROOM g++ -std=c++20 -fsyntax-only \
 	  -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -isystem "$$include" \
-	  -Iexchange/ROOM/native/src -Iexchange/engine/native/src exchange/ROOM/native/src/module.cpp
+	  -Iexchange/ROOM/native/src -Iexchange/include exchange/ROOM/native/src/module.cpp
 
 ##@ Generate
 .PHONY: proto
@@ -113,7 +121,7 @@ help: ## list the verbs
 
 # --no-deps: the lock is closed over its dependencies. --no-build-isolation: the build uses the
 # setuptools pinned there, not one fetched on the day.
-$(STAMP): pyproject.toml requirements.lock setup.py $(wildcard exchange/*/native/src/*)
+$(STAMP): pyproject.toml requirements.lock setup.py $(shell find exchange -name '*.[ch]pp')
 	@if [ ! -x $(BIN)/python ]; then \
 	  found=; \
 	  for candidate in $(if $(PY),"$(PY)",python3.11 python3.12 python3.13 python3.14 python3); do \

@@ -20,6 +20,7 @@ sys.path.insert(0, str(Path(__file__).parent))
 from exchange.model.built_from import sources_id
 
 SANITIZE = os.environ.get("LOCKSTEP_SANITIZE", "") == "1"
+SHARED = Path("exchange/include")
 ENGINE = Path("exchange/engine/native/src")
 SCAN = Path("exchange/model/native/src")
 CODEC = Path("exchange/gateway/native/src")
@@ -68,7 +69,7 @@ def extension(name: str, *folders: Path) -> Extension:
         sources=[str(folders[0] / "module.cpp")],
         depends=[
             "setup.py",
-            *sorted(str(path) for folder in folders for path in folder.glob("*.hpp")),
+            *sorted(str(path) for folder in folders for path in folder.rglob("*.hpp")),
         ],
         include_dirs=[str(folder) for folder in folders],
         define_macros=[("SOURCES_ID", f'"{identity}"')],
@@ -82,8 +83,8 @@ def extension(name: str, *folders: Path) -> Extension:
 setup(
     cmdclass={"build_ext": BuildTuned},
     ext_modules=[
-        extension("exchange.engine.native._core", ENGINE),
-        extension("exchange.model.native._scan", SCAN, ENGINE),
-        extension("exchange.gateway.native._codec", CODEC, ENGINE),
+        extension("exchange.engine.native._core", ENGINE, SHARED),
+        extension("exchange.model.native._scan", SCAN, SHARED),
+        extension("exchange.gateway.native._codec", CODEC, SHARED),
     ],
 )

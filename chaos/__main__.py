@@ -25,9 +25,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
-from chaos import behind, cluster_run, dr_move, kill9, namespaces, report, shim
-from chaos.fault import NAMESPACES, SHIM, Fault
-from chaos.faults import (
+from chaos.faults.catalog import (
     BAD_CLOCKS,
     BAD_DISKS,
     FAULTS,
@@ -38,7 +36,10 @@ from chaos.faults import (
     PRUNED,
     STAMPS,
 )
-from chaos.scenarios import SCENARIOS
+from chaos.faults.fault import NAMESPACES, SHIM, Fault
+from chaos.rig import namespaces, shim
+from chaos.runs import behind, cluster_run, dr_move, kill9, report
+from chaos.runs.scenarios import SCENARIOS
 
 S = TypeVar("S", cluster_run.ClusterSummary, kill9.Summary, dr_move.DrSummary, behind.BehindSummary)
 RESULT = Path("var/chaos/latest.json")

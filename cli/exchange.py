@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import click
 
-from cli.lazy_group import Lazy, LazyGroup
+from cli.framework.lazy_group import Lazy, LazyGroup
 
 TABLE = {
-    "up": Lazy("cli.commands.up", "up_command", "Start the exchange on this machine."),
-    "down": Lazy("cli.commands.down", "down_command", "Stop it; the data stays."),
-    "serve": Lazy("cli.commands.serve", "serve_command", "Run one node as configured."),
-    "scenario": Lazy("cli.commands.scenario", "scenario", "Run market scenarios offline."),
+    "up": Lazy("cli.commands.local.up", "up_command", "Start the exchange on this machine."),
+    "down": Lazy("cli.commands.local.down", "down_command", "Stop it; the data stays."),
+    "serve": Lazy("cli.commands.local.serve", "serve_command", "Run one node as configured."),
+    "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),
 }
 
 

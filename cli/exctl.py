@@ -9,51 +9,69 @@ import os
 
 import click
 
-from cli.lazy_group import Lazy, LazyGroup
-from cli.verb import global_options
+from cli.framework.lazy_group import Lazy, LazyGroup
+from cli.framework.verb import global_options
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors are told by us
 
 HERE = "cli.commands."
 TABLE = {
-    "status": Lazy(HERE + "status", "status", "Nodes: role, health, progress."),
-    "cluster": Lazy(HERE + "cluster", "cluster", "Who leads: status, wait, transfer, fence ..."),
-    "dr": Lazy(HERE + "dr", "dr", "The disaster recovery node: status, test, promote."),
-    "version": Lazy(HERE + "version", "version", "Version, engine and codec in use."),
-    "instrument": Lazy(HERE + "instrument", "instrument", "What can be traded: add, list ..."),
-    "member": Lazy(HERE + "member", "member", "Trading firms: add, list, disable, enable."),
-    "account": Lazy(HERE + "account", "account", "Accounts of a member: add, list, show ..."),
-    "order": Lazy(HERE + "order", "order", "Orders: submit, cancel, replace, show ..."),
-    "book": Lazy(HERE + "book", "book", "The displayed book of an instrument."),
-    "trades": Lazy(HERE + "trades", "trades", "Trades of an instrument, newest first."),
-    "positions": Lazy(HERE + "positions", "positions", "Positions other than zero."),
-    "ledger": Lazy(HERE + "ledger", "ledger", "The ledger: entries, balances."),
-    "watch": Lazy(HERE + "watch", "watch", "Follow a book, trades, status, executions."),
-    "session": Lazy(HERE + "session", "session", "The trading session: open, close."),
-    "phase": Lazy(HERE + "phase", "phase", "Trading phases: set, show, wait; end-day."),
-    "auction": Lazy(HERE + "auction", "auction", "Auction calls: start, show, watch ..."),
-    "band": Lazy(HERE + "band", "band", "Price bands: set, show."),
-    "breaker": Lazy(HERE + "breaker", "breaker", "Circuit breakers: set, index, status."),
-    "dark": Lazy(HERE + "dark", "dark", "Dark midpoint books: rules, indications."),
-    "schedule": Lazy(HERE + "schedule", "schedule", "Schedules: generate, set, show, clear."),
-    "halt": Lazy(HERE + "halt", "halt", "Halt trading."),
-    "resume": Lazy(HERE + "halt", "resume", "Resume what was halted."),
-    "kill": Lazy(HERE + "kill", "kill", "Kill switches: engage, release, status."),
-    "limits": Lazy(HERE + "limits", "limits", "Limits of accounts, members, instruments."),
-    "margin": Lazy(HERE + "margin", "margin", "Margin of accounts: show, set."),
-    "cash": Lazy(HERE + "cash", "cash", "Money and securities of accounts."),
-    "fees": Lazy(HERE + "fees", "fees", "Maker and taker fees: set, show."),
-    "restrict": Lazy(HERE + "restrict", "restrict", "The restricted list."),
-    "bust": Lazy(HERE + "bust", "bust", "Undo a trade."),
-    "correct": Lazy(HERE + "bust", "correct", "Correct a trade."),
-    "emergency": Lazy(HERE + "emergency", "emergency", "The emergency market close."),
-    "cancel-all": Lazy(HERE + "cancel_all", "cancel_all", "Cancel open orders of anyone."),
-    "journal": Lazy(HERE + "journal", "journal", "The log of a data directory: verify, dump."),
-    "snapshot": Lazy(HERE + "snapshot", "snapshot", "Snapshots: create, list, verify."),
-    "digest": Lazy(HERE + "digest", "digest", "Digests of state and events."),
-    "pki": Lazy(HERE + "pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."),
-    "context": Lazy(HERE + "context", "context", "Exchanges of config.toml: list, show, use."),
-    "completion": Lazy(HERE + "completion", "completion", "Completion for bash, zsh or fish."),
+    "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
+    "cluster": Lazy(
+        HERE + "operations.cluster", "cluster", "Who leads: status, wait, transfer, fence ..."
+    ),
+    "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
+    "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
+    "instrument": Lazy(
+        HERE + "market.instrument", "instrument", "What can be traded: add, list ..."
+    ),
+    "member": Lazy(
+        HERE + "accounts.member", "member", "Trading firms: add, list, disable, enable."
+    ),
+    "account": Lazy(
+        HERE + "accounts.account", "account", "Accounts of a member: add, list, show ..."
+    ),
+    "order": Lazy(HERE + "trading.order", "order", "Orders: submit, cancel, replace, show ..."),
+    "book": Lazy(HERE + "trading.book", "book", "The displayed book of an instrument."),
+    "trades": Lazy(HERE + "trading.trades", "trades", "Trades of an instrument, newest first."),
+    "positions": Lazy(HERE + "trading.positions", "positions", "Positions other than zero."),
+    "ledger": Lazy(HERE + "accounts.ledger", "ledger", "The ledger: entries, balances."),
+    "watch": Lazy(HERE + "trading.watch", "watch", "Follow a book, trades, status, executions."),
+    "session": Lazy(HERE + "market.session", "session", "The trading session: open, close."),
+    "phase": Lazy(HERE + "market.phase", "phase", "Trading phases: set, show, wait; end-day."),
+    "auction": Lazy(HERE + "market.auction", "auction", "Auction calls: start, show, watch ..."),
+    "band": Lazy(HERE + "market.band", "band", "Price bands: set, show."),
+    "breaker": Lazy(HERE + "market.breaker", "breaker", "Circuit breakers: set, index, status."),
+    "dark": Lazy(HERE + "market.dark", "dark", "Dark midpoint books: rules, indications."),
+    "schedule": Lazy(
+        HERE + "market.schedule", "schedule", "Schedules: generate, set, show, clear."
+    ),
+    "halt": Lazy(HERE + "market.halt", "halt", "Halt trading."),
+    "resume": Lazy(HERE + "market.halt", "resume", "Resume what was halted."),
+    "kill": Lazy(HERE + "accounts.kill", "kill", "Kill switches: engage, release, status."),
+    "limits": Lazy(HERE + "accounts.limits", "limits", "Limits of accounts, members, instruments."),
+    "margin": Lazy(HERE + "accounts.margin", "margin", "Margin of accounts: show, set."),
+    "cash": Lazy(HERE + "accounts.cash", "cash", "Money and securities of accounts."),
+    "fees": Lazy(HERE + "accounts.fees", "fees", "Maker and taker fees: set, show."),
+    "restrict": Lazy(HERE + "accounts.restrict", "restrict", "The restricted list."),
+    "bust": Lazy(HERE + "trading.bust", "bust", "Undo a trade."),
+    "correct": Lazy(HERE + "trading.bust", "correct", "Correct a trade."),
+    "emergency": Lazy(HERE + "market.emergency", "emergency", "The emergency market close."),
+    "cancel-all": Lazy(HERE + "trading.cancel_all", "cancel_all", "Cancel open orders of anyone."),
+    "journal": Lazy(
+        HERE + "operations.journal", "journal", "The log of a data directory: verify, dump."
+    ),
+    "snapshot": Lazy(HERE + "operations.snapshot", "snapshot", "Snapshots: create, list, verify."),
+    "digest": Lazy(HERE + "operations.digest", "digest", "Digests of state and events."),
+    "pki": Lazy(
+        HERE + "operations.pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."
+    ),
+    "context": Lazy(
+        HERE + "local.context", "context", "Exchanges of config.toml: list, show, use."
+    ),
+    "completion": Lazy(
+        HERE + "local.completion", "completion", "Completion for bash, zsh or fish."
+    ),
 }
 
 

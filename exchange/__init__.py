@@ -17,7 +17,8 @@ Imports point one way:
     errors ◀ model ◀ engine ◀ {sequencer, feeds, ledger} ◀ gateway ◀ market ◀ node
 
 ``storage`` and ``replication`` know bytes and indexes, never orders. Put together they are in
-``node.py``, ``cluster`` and ``market/host.py`` only. ``tests/test_tidy_imports.py`` enforces it.
+``node.py``, ``cluster`` and ``node/market/host.py`` only. ``tests/test_tidy_imports.py`` enforces
+it.
 
 Invariants: nothing is acknowledged or published before its entry is committed and applied; no one
 calls backwards against the arrows: the way back to a client is always an event.
@@ -25,5 +26,5 @@ calls backwards against the arrows: the way back to a client is always an event.
 
 from __future__ import annotations
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 __all__ = ["__version__"]

@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from replication.errands import Errands
+from replication.background_io import Errands
 from replication.hooks import Hooks, ReplicationHalt
 from replication.links.port import Links
 from replication.log_view import JOINING, PRIMARY, EntryJournal, LogView

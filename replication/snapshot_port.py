@@ -1,6 +1,7 @@
 """What replication needs from the snapshots of a node: chunks to give away, and to take in.
 
-Room: the port that `exchange/cluster/snapshot_exchange.py` fulfils; bytes and indexes only. The
+Room: the port that `exchange/node/cluster/snapshot_exchange.py` fulfils; bytes and indexes only.
+The
 manifest says what the chunks must give; it is opaque to the protocol.
 """
 

@@ -2,7 +2,7 @@
 
 Must not hold fixtures of one package: those live in that folder's own conftest.
 
-- ``long``, ``root`` and ``bench`` tests are skipped, with the reason printed, unless ``-m`` names
+- Tests with a marker of ``OPT_IN`` are skipped, with the reason printed, unless ``-m`` names
   the marker. They are skipped rather than deselected so that the reason survives pytest-xdist.
 - ``LOCKSTEP_HYPOTHESIS`` picks the Hypothesis profile: ``dev`` (default), ``ci``, ``thorough``.
   ``CI=true`` makes ``ci`` the default.
@@ -24,6 +24,8 @@ from hypothesis import HealthCheck, settings
 from tests.in_ci import IN_CI
 
 OPT_IN = {
+    "slow": "takes many seconds: make test-slow",
+    "conformance": "needs outside clients: make conformance",
     "long": "takes minutes: make e2e-long",
     "root": "needs root: pytest -m root, as root",
     "bench": "measures: make bench, or pytest -m bench",
@@ -66,7 +68,7 @@ def stays_frozen() -> Iterator[None]:
 
     The collector would hold the others up for longer than a lease lasts.
     """
-    with mock.patch("exchange.market.host.make_room", gc.collect):
+    with mock.patch("exchange.node.market.host.make_room", gc.collect):
         yield
 
 

@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from exchange.cluster.node import ClusterNode
-from exchange.config import NodeConfig
+from exchange.config.node_config import NodeConfig
 from exchange.model.batch import Outcome
 from exchange.model.codec import encode_command
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
-from exchange.node import Node
+from exchange.node.cluster.node import ClusterNode
+from exchange.node.composition import Node
 from tests.recorder import ABC, buy, sell
 
 STOCK: tuple[Command, ...] = (

@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from exchange.engine.reference.canonical import decode_state, encode_state
+from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.model import command as c
 from exchange.model.enums import CancelReason
 from exchange.model.event import AdminRejected, CancelRejected, Event, Rejected
@@ -105,7 +105,7 @@ def test_every_cancel_reason_is_reached() -> None:
 @pytest.mark.parametrize("reason", UNIT_TESTS, ids=lambda reason: reason.name)
 def test_the_unit_test_expects_the_reason(reason: R | CancelReason) -> None:
     folder = Path(__file__).parent / "exchange" / "engine" / "reference"
-    source = (folder / UNIT_TESTS[reason]).read_text(encoding="utf-8")
+    source = next(folder.rglob(UNIT_TESTS[reason])).read_text(encoding="utf-8")
     assert re.search(rf"\b{reason.name}\b", source)
 
 

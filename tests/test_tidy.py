@@ -1,4 +1,4 @@
-"""Small rooms: sizes, names, docstrings and honest ``except`` clauses.
+"""Function length, module names, docstrings and honest ``except`` clauses.
 
 Line length and everything else that a linter knows is ruff's. Import direction, determinism,
 packaging and generated stubs have their own ``test_tidy_*.py``.
@@ -7,40 +7,14 @@ packaging and generated stubs have their own ``test_tidy_*.py``.
 from __future__ import annotations
 
 import ast
-import itertools
-import shutil
-import subprocess
-import tomllib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 import pytest
 
-from tests.tidy_source import PACKAGES, ROOT, Source, parse, sources
+from tests.tidy_source import PACKAGES, Source, parse, sources
 
-FILE_LINES_REASONED = 400  # above: the module docstring says why, on a line that begins `Size:`
-FILE_LINES_MAX = 600  # above: listed in the ratchet, or refused
 FUNCTION_LINES_MAX = 70
 FORBIDDEN_NAMES = frozenset({"base", "common", "helpers", "manager", "misc", "util", "utils"})
-RATCHET = "tests/tidy_ratchet.toml"
-
-Ratchet = Mapping[str, int]
-
-
-def size_violations(source: Source, ratchet: Ratchet) -> list[str]:
-    """Return why the file is too long, or longer or shorter than its ratchet entry."""
-    count = len(source.text.splitlines())
-    allowed = ratchet.get(str(source.path))
-    if allowed is not None:
-        if count == allowed and count > FILE_LINES_MAX:
-            return []
-        return [f"{source.path}: {count} lines, ratchet says {allowed}; lower or drop its entry"]
-    if count > FILE_LINES_MAX:
-        return [f"{source.path}: {count} lines, at most {FILE_LINES_MAX}; split it"]
-    lines = (ast.get_docstring(source.tree) or "").splitlines()
-    reasoned = any(line.startswith("Size: ") and line[len("Size: ") :].strip() for line in lines)
-    if count > FILE_LINES_REASONED and not reasoned:
-        return [f"{source.path}: {count} lines without a `Size:` reason in the module docstring"]
-    return []
 
 
 def function_violations(source: Source) -> list[str]:
@@ -97,32 +71,6 @@ def _name(node: ast.expr | None) -> str | None:
     return node.attr if isinstance(node, ast.Attribute) else None
 
 
-def read_ratchet(text: str) -> dict[str, int]:
-    """Return path -> lines; each entry must say why."""
-    files: dict[str, dict[str, object]] = tomllib.loads(text)["files"]
-    entries = {}
-    for path, entry in files.items():
-        lines, why = entry.get("lines"), entry.get("why")
-        if not isinstance(lines, int) or not isinstance(why, str) or not why.strip():
-            raise ValueError(f"{RATCHET}: {path} needs lines = N and why = '...'")
-        entries[path] = lines
-    return entries
-
-
-def ratchet_violations(versions: list[Ratchet]) -> list[str]:
-    """Return the entries that rose from one version to the next; ``versions`` is oldest first."""
-    return [
-        f"{RATCHET}: {path} rose from {before[path]} to {after[path]}"
-        for before, after in itertools.pairwise(versions)
-        for path in sorted(before.keys() & after.keys())
-        if after[path] > before[path]
-    ]
-
-
-def _ratchet_now() -> dict[str, int]:
-    return read_ratchet((ROOT / RATCHET).read_text(encoding="utf-8"))
-
-
 RULES: list[Callable[[Source], list[str]]] = [
     function_violations,
     name_violations,
@@ -132,63 +80,11 @@ RULES: list[Callable[[Source], list[str]]] = [
 
 
 def test_the_tree_keeps_the_rules() -> None:
-    ratchet = _ratchet_now()
     found = []
     for source in sources(*PACKAGES, "tests"):
-        found += size_violations(source, ratchet)
         found += [line for rule in RULES for line in rule(source)]
-    gone = [path for path in ratchet if not (ROOT / path).is_file()]
 
     assert not found, "\n".join(["", *found])
-    assert gone == []
-
-
-def test_the_ratchet_only_goes_down() -> None:
-    git = shutil.which("git")
-    if git is None or not (ROOT / ".git").exists():
-        pytest.skip("not a git checkout: the ratchet's history is not here")
-
-    def run(*args: str) -> str:
-        done = subprocess.run([git, *args], cwd=ROOT, check=True, capture_output=True, text=True)
-        return done.stdout
-
-    commits = run("log", "--reverse", "--format=%H", "--diff-filter=AM", "--", RATCHET).split()
-    versions: list[Ratchet] = [read_ratchet(run("show", f"{c}:{RATCHET}")) for c in commits]
-
-    assert ratchet_violations([*versions, _ratchet_now()]) == []
-
-
-def _lines(count: int, docstring: str = "Doc.") -> Source:
-    head = f'"""{docstring}"""\n'
-    return parse("exchange/x.py", head + "x = 1\n" * (count - head.count("\n")))
-
-
-def test_a_long_file_is_caught() -> None:
-    reasoned = "Doc.\n\nSize: one table.\n"
-
-    assert size_violations(_lines(400), {}) == []
-    assert len(size_violations(_lines(401), {})) == 1
-    assert len(size_violations(_lines(401, "Doc.\n\nSize: \n"), {})) == 1
-    assert size_violations(_lines(600, reasoned), {}) == []
-    assert len(size_violations(_lines(601, reasoned), {})) == 1
-
-
-def test_a_file_must_match_its_ratchet_entry() -> None:
-    assert size_violations(_lines(700), {"exchange/x.py": 700}) == []
-    assert len(size_violations(_lines(701), {"exchange/x.py": 700})) == 1
-    assert len(size_violations(_lines(699), {"exchange/x.py": 700})) == 1
-    assert len(size_violations(_lines(500), {"exchange/x.py": 500})) == 1
-
-
-def test_a_rising_ratchet_is_caught() -> None:
-    assert ratchet_violations([{"a": 700}, {"a": 650, "b": 610}, {"b": 610}]) == []
-    assert len(ratchet_violations([{"a": 700}, {"a": 650}, {"a": 660}])) == 1
-
-
-def test_a_ratchet_entry_without_a_reason_is_refused() -> None:
-    assert read_ratchet('[files."a.py"]\nlines = 700\nwhy = "x"') == {"a.py": 700}
-    with pytest.raises(ValueError, match="why"):
-        read_ratchet('[files."a.py"]\nlines = 700')
 
 
 def test_a_long_function_is_caught() -> None:

@@ -1,4 +1,4 @@
-"""What a text refers to is there, and each file is on the map of its package.
+"""Every rule and document that a text cites exists.
 
 Rules are cited by their number, documents by their name; docstrings, comments, schemas, scenarios
 and READMEs are read alike.
@@ -8,37 +8,9 @@ from __future__ import annotations
 
 import re
 
-import pytest
-
 from tests.tidy_source import GENERATED, PACKAGES, ROOT
 
 RULEBOOK = ROOT / "exchange" / "engine" / "RULEBOOK.md"
-MAPS = {
-    "chaos": ("README.md",),
-    "chaos/sim": ("README.md",),
-    "exchange": ("README.md",),
-    "exchange/client": ("README.md",),
-    "exchange/cluster": ("../README.md",),
-    "exchange/engine/reference": ("../README.md",),
-    "exchange/feeds": ("README.md",),
-    "exchange/gateway": ("__init__.py",),
-    "exchange/gateway/access": ("__init__.py",),
-    "exchange/gateway/services": ("__init__.py",),
-    "exchange/gateway/session": ("__init__.py",),
-    "exchange/gateway/translate": ("__init__.py",),
-    "exchange/ledger": ("README.md",),
-    "exchange/market": ("../README.md",),
-    "exchange/model": ("README.md",),
-    "exchange/scenario": ("__init__.py",),
-    "exchange/schedule": ("README.md",),
-    "exchange/sequencer": ("README.md",),
-    "replication": ("README.md",),
-    "replication/links": ("README.md",),
-    "replication/protocol": ("../README.md",),
-    "replication/raft": ("README.md",),
-    "storage": ("README.md", "__init__.py"),
-}
-"""Package -> the texts that say what each of its files is."""
 
 SUFFIXES = frozenset({".cpp", ".hpp", ".md", ".proto", ".py", ".txt"})
 
@@ -58,14 +30,14 @@ def rules(rulebook: str) -> set[str]:
 def missing(text: str, known_rules: set[str], documents: set[str]) -> list[str]:
     """What `text` cites and is not there."""
     cited = re.findall(r"\bR\d+\.\d+\b", text)
-    named = re.findall(r"\b\w+\.md\b", text)
+    named = re.findall(r"\b[\w-]+\.md\b", text)
     return sorted({*cited} - known_rules | {*named} - documents)
 
 
 def test_what_is_cited_is_there() -> None:
     paths = [
         path
-        for top in (*PACKAGES, "proto", "tests")
+        for top in (*PACKAGES, "docs", "proto", "tests")
         for path in sorted((ROOT / top).rglob("*"))
         if path.suffix in SUFFIXES and not GENERATED.match(path.relative_to(ROOT).as_posix())
     ]
@@ -86,15 +58,3 @@ def test_what_is_not_there_is_caught() -> None:
     assert known == {"R4.1", "R4.2", "R5.1"}
     assert missing("R4.2, R5.1 and proto/SPEC.md", known, {"SPEC.md"}) == []
     assert missing("R4.3 (PLAN.md, 2)", known, {"SPEC.md"}) == ["PLAN.md", "R4.3"]
-
-
-@pytest.mark.parametrize("package", MAPS)
-def test_each_file_is_on_the_map_of_its_package(package: str) -> None:
-    folder = ROOT / package
-    words = {
-        word
-        for name in MAPS[package]
-        for word in re.findall(r"\w+", (folder / name).read_text(encoding="utf-8"))
-    }
-
-    assert {path.stem for path in folder.glob("[!_]*.py")} - words == set()

@@ -29,18 +29,36 @@ ROOMS: dict[str, tuple[str, ...]] = {
     "exchange.feeds": CORE,
     "exchange.feeds.history_range": CORE,
     "exchange.ledger": CORE,
-    "exchange.address": ("exchange.errors",),
-    "exchange.watched_files": (),
-    "exchange.cluster_config": ("exchange.address", "exchange.errors"),
-    "exchange.config_keys": ("exchange.errors",),
-    "exchange.config": (
-        "exchange.address",
-        "exchange.cluster_config",
-        "exchange.config_keys",
-        "exchange.errors",
-        "exchange.model",
+    "exchange.config": ("exchange.errors", "exchange.model"),
+    "exchange.gateway": (
+        *CORE,
+        "exchange",  # its version, for ClusterService
+        "exchange.api",
+        "exchange.config",
+        "exchange.feeds",
+        "exchange.ledger",
+        "exchange.sequencer",
     ),
-    "exchange.market": (
+    "exchange.api": (),
+    "exchange.client": ("exchange.api", "exchange.model"),
+    "exchange.sim": (*CORE, "exchange.scenario"),
+    "exchange.services": (  # never the node, storage or replication
+        *CORE,
+        "exchange",
+        "exchange.api",
+        "exchange.client",
+        "exchange.config",
+        "exchange.feeds",
+        "exchange.feeds.history_range",
+        "exchange.gateway",
+        "exchange.ledger",
+        "exchange.schedule",
+        "exchange.sim",
+    ),
+    "exchange.node": ANYTHING,  # the composition root
+    "exchange.node.process": ("exchange",),
+    "exchange.node.data": (*CORE, "exchange.config", "exchange.sequencer", "storage"),
+    "exchange.node.market": (
         *CORE,
         "exchange.feeds",
         "exchange.feeds.history_range",
@@ -48,63 +66,37 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "exchange.ledger",
         "exchange.sequencer",
     ),
-    "exchange.gateway": (
-        "exchange.address",
-        *CORE,
-        "exchange",  # its version, for ClusterService
-        "exchange.api",
-        "exchange.cluster_config",
-        "exchange.config",
-        "exchange.feeds",
-        "exchange.ledger",
-        "exchange.sequencer",
-        "exchange.watched_files",
-    ),
-    "exchange.api": (),
-    "exchange.client": ("exchange.api", "exchange.model"),
-    "exchange.fail_stop": ("exchange",),
-    "exchange.kept_memory": (),
-    "exchange.node": ANYTHING,  # the composition root, with those that follow
-    "exchange.market.host": ANYTHING,
-    "exchange.market.engine_recovery": (
+    "exchange.node.market.host": ANYTHING,
+    "exchange.node.market.engine_recovery": (
         *CORE,
         "exchange.feeds",
         "exchange.sequencer",
         "storage",
     ),
-    "exchange.market.pruner": (
+    "exchange.node.market.pruner": (
         "exchange.config",
         "exchange.feeds",
-        "exchange.retention",
+        "exchange.node.data",
         "exchange.sequencer",
         "storage",
     ),
-    "exchange.cluster": ANYTHING,
-    "exchange.cluster.arbiter_core": (*CORE, "exchange.gateway"),
-    "exchange.cluster.membership_recorder": (*CORE, "exchange.market", "replication"),
-    "exchange.cluster.snapshot_exchange": ("replication", "storage"),
-    "exchange.node_facts": ("exchange.errors", "storage"),
-    "exchange.superseded": ("exchange.errors", "storage"),
-    "exchange.open_data": ("exchange.config", "exchange.model", "storage"),
-    "exchange.changed_rules": (*CORE, "exchange.open_data", "exchange.sequencer", "storage"),
-    "exchange.retention": ("exchange.config", "exchange.model", "storage"),
+    "exchange.node.cluster.arbiter_core": (*CORE, "exchange.gateway"),
+    "exchange.node.cluster.membership_recorder": (*CORE, "exchange.node.market", "replication"),
+    "exchange.node.cluster.snapshot_exchange": ("replication", "storage"),
     "storage": (),
     "replication": ("replication.raft.records", "storage"),
     "replication.raft.records": ("storage",),  # bytes <-> records, pure
     "cli": (
         *CORE,  # engine: `exchange scenario`, offline replay
         "exchange",
-        "exchange.changed_rules",  # `exctl journal upgrade`
         "exchange.client",
-        "exchange.cluster_config",
         "exchange.config",
         "exchange.feeds.history_range",  # `exctl digest --diff` on a data directory
         "exchange.node",  # `exchange serve`
-        "exchange.open_data",  # `exctl journal upgrade`
-        "exchange.retention",  # `exctl journal prune`
+        "exchange.node.data",  # offline verbs
+        "exchange.services",
         "exchange.scenario",
         "exchange.schedule",
-        "exchange.superseded",  # whom `exchange up` cannot bring back
         "replication.raft.records",  # `exctl journal verify`
         "storage",  # offline verbs
     ),
@@ -114,9 +106,8 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "cli",  # the layout of a cluster, free ports
         "exchange",  # its version, which another build has not
         "exchange.client",
-        "exchange.cluster_config",
         "exchange.config",
-        "exchange.market",  # how often a node prunes its log
+        "exchange.node.market",  # how often a node prunes its log
         "replication",
         "storage",
     ),
@@ -126,14 +117,15 @@ ROOMS: dict[str, tuple[str, ...]] = {
 LIBRARIES: dict[str, str] = {
     "pysyncobj": r"replication\.raft\.\w+",
     "lmdb": r"storage(\.\w+)*",
-    "grpc": r"exchange\.(gateway|client|api|node)(\.\w+)*|replication(\.\w+)+",
-    "grpc_health": r"exchange\.(gateway|client|node)(\.\w+)*",
-    "grpc_reflection": r"exchange\.(gateway|node)(\.\w+)*",
-    "grpc_status": r"exchange\.(gateway|client)(\.\w+)*",
-    "google.protobuf": r"exchange\.(gateway|client|api)(\.\w+)*|replication(\.\w+)+",
-    "google.rpc": r"exchange\.(gateway|client)(\.\w+)*",
+    "grpc": r"exchange\.(services|gateway|client|api|node)(\.\w+)*|replication(\.\w+)+",
+    "grpc_health": r"exchange\.(services|gateway|client|node)(\.\w+)*",
+    "grpc_reflection": r"exchange\.(services|gateway|node)(\.\w+)*",
+    "grpc_status": r"exchange\.(services|gateway|client)(\.\w+)*",
+    "google.protobuf": r"exchange\.(services|gateway|client|api)(\.\w+)*|replication(\.\w+)+",
+    "google.rpc": r"exchange\.(services|gateway|client)(\.\w+)*",
     "click": r"cli(\.\w+)*",
-    "cryptography": r"cli\.(pki|revocation_list)|exchange\.gateway\.access\.revocation_lists",
+    "cryptography": r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
+    r"|exchange\.gateway\.access\.revocation_lists",
     "rich": r"cli(\.\w+)*",
     "exchange_calendars": r"exchange\.schedule\.sessions",
 }
@@ -208,7 +200,10 @@ def test_imports_point_downward() -> None:
         ("exchange/errors.py", "import exchange.model.units"),
         ("exchange/model/units.py", "from exchange.engine import port"),
         ("exchange/engine/port.py", "from exchange import sequencer"),
-        ("exchange/engine/reference/book.py", "def f():\n    import exchange.node"),
+        (
+            "exchange/engine/reference/book/order_book.py",
+            "def f():\n    import exchange.node.composition",
+        ),
         ("exchange/engine/port.py", "from ..gateway import server"),
         ("exchange/engine/__init__.py", "from ..gateway import server"),
         ("exchange/sequencer/sequencer.py", "from exchange.feeds import market_data"),
@@ -220,12 +215,12 @@ def test_imports_point_downward() -> None:
         ("cli/exctl.py", "from exchange.gateway import translate"),
         ("cli/exctl.py", "from exchange.api.v1 import order_pb2"),
         ("exchange/newroom.py", "import sys"),
-        ("exchange/node.py", "import lmdb"),
+        ("exchange/node/composition.py", "import lmdb"),
         ("exchange/engine/port.py", "import grpc.aio"),
         ("exchange/gateway/server.py", "import click"),
         ("exchange/feeds/x.py", "from google.protobuf import timestamp_pb2"),
         ("replication/protocol/log_stream.py", "from pysyncobj import SyncObj"),
-        ("exchange/node.py", "import pysyncobj.config"),
+        ("exchange/node/composition.py", "import pysyncobj.config"),
     ],
 )
 def test_a_forbidden_import_is_caught(path: str, text: str) -> None:
@@ -235,10 +230,13 @@ def test_a_forbidden_import_is_caught(path: str, text: str) -> None:
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        ("exchange/engine/reference/book.py", "from exchange.model.units import Lots"),
-        ("exchange/engine/reference/book.py", "from .level import Level\nimport sortedcontainers"),
+        ("exchange/engine/reference/book/order_book.py", "from exchange.model.units import Lots"),
+        (
+            "exchange/engine/reference/book/order_book.py",
+            "from .level import Level\nimport sortedcontainers",
+        ),
         ("exchange/gateway/server.py", "from exchange import __version__, config\nimport grpc"),
-        ("exchange/node.py", "import storage.env, exchange.gateway.server, grpc"),
+        ("exchange/node/composition.py", "import storage.env, exchange.gateway.server, grpc"),
         ("replication/raft/register.py", "import pysyncobj\nfrom storage import env"),
         ("cli/exctl.py", "import click, storage.verify\nfrom exchange.client import connect"),
         ("storage/env.py", "import lmdb"),

@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+from setuptools import find_packages
 
 import exchange
 from tests.tidy_source import PACKAGES, ROOT
@@ -43,17 +44,6 @@ print(json.dumps(origins))
 """
 
 Requires = Callable[[str], Iterable[str]]
-
-
-def package_violations(root: Path, tops: Iterable[str], listed: list[str]) -> list[str]:
-    """Return packages listed but not there, there but not listed, and folders without a package."""
-    folders = {path.parent for top in tops for path in (root / top).rglob("*.py")}
-    there = {".".join(folder.relative_to(root).parts): folder for folder in folders}
-    bare = {name for name, folder in there.items() if not (folder / "__init__.py").is_file()}
-    found = [f"{name}: has modules but no __init__.py" for name in sorted(bare)]
-    found += [f"{name}: not listed" for name in sorted(there.keys() - bare - {*listed})]
-    found += [f"{name}: listed but not there" for name in sorted({*listed} - there.keys())]
-    return found
 
 
 def read_lock(text: str) -> dict[str, str]:
@@ -100,15 +90,29 @@ def _lock() -> dict[str, str]:
     return read_lock((ROOT / "requirements.lock").read_text(encoding="utf-8"))
 
 
-def test_packages_are_listed_by_name() -> None:
-    tops = [top for top in PACKAGES if (ROOT / top).is_dir()]
+def _packages() -> list[str]:
+    return find_packages(
+        ROOT, include=PYPROJECT["tool"]["setuptools"]["packages"]["find"]["include"]
+    )
 
-    assert package_violations(ROOT, tops, PYPROJECT["tool"]["setuptools"]["packages"]) == []
+
+def test_every_source_folder_is_packaged() -> None:
+    folders = {path.parent for top in PACKAGES for path in (ROOT / top).rglob("*.py")}
+
+    assert {".".join(folder.relative_to(ROOT).parts) for folder in folders} == {*_packages()}
+
+
+def test_the_lock_satisfies_each_requirement() -> None:
+    project, lock = PYPROJECT["project"], _lock()
+    for text in chain(project["dependencies"], *project["optional-dependencies"].values()):
+        need = Requirement(text)
+        if need.name != project["name"]:
+            assert lock[canonicalize_name(need.name)] in need.specifier, text
 
 
 def test_each_package_resolves_to_this_tree(tmp_path: Path) -> None:
     """Asked from another folder and without PYTHONPATH, as an installed program would."""
-    names: list[str] = PYPROJECT["tool"]["setuptools"]["packages"]
+    names: list[str] = _packages()
     command = [sys.executable, "-I", "-c", ORIGINS, *names]
     done = subprocess.run(command, cwd=tmp_path, check=True, capture_output=True, text=True)
 
@@ -118,23 +122,13 @@ def test_each_package_resolves_to_this_tree(tmp_path: Path) -> None:
 
 
 def test_packages_carry_their_types() -> None:
-    tops = sorted({name.split(".")[0] for name in PYPROJECT["tool"]["setuptools"]["packages"]})
+    tops = sorted({name.split(".")[0] for name in _packages()})
 
     assert [top for top in tops if not (ROOT / top / "py.typed").is_file()] == []
 
 
 def test_the_version_is_one() -> None:
     assert PYPROJECT["project"]["version"] == exchange.__version__
-
-
-def test_each_pin_is_in_the_lock() -> None:
-    project = PYPROJECT["project"]
-    wanted = read_lock(
-        "\n".join([*project["dependencies"], *chain(*project["optional-dependencies"].values())])
-    )
-    lock = _lock()
-
-    assert {name: lock.get(name) for name in wanted} == wanted
 
 
 def test_the_lock_is_closed() -> None:
@@ -149,18 +143,6 @@ def test_the_environment_is_the_locked_one() -> None:
 
 def test_pins_and_lint_exceptions_are_explained() -> None:
     assert unexplained(PYPROJECT_TEXT) == []
-
-
-def test_a_wrong_package_list_is_caught(tmp_path: Path) -> None:
-    for name in ("a/__init__.py", "a/b/__init__.py", "a/c/module.py"):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text("", encoding="utf-8")
-
-    assert package_violations(tmp_path, ["a"], ["a", "a.d"]) == [
-        "a.c: has modules but no __init__.py",
-        "a.b: not listed",
-        "a.d: listed but not there",
-    ]
 
 
 @pytest.mark.parametrize("line", ["lmdb", "lmdb>=3", "lmdb == 3.0", "-e ."])

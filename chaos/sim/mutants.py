@@ -18,9 +18,9 @@ from chaos.sim.shape import PROMOTION_SEEDS
 from chaos.sim.world import World
 from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
-from exchange.engine.reference import cancel, new_order, replace
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.engine import ReferenceEngine
+from exchange.engine.reference.orders import cancel, new_order, replace
 from exchange.model.codec import CommandRecord
 from replication.protocol import roles
 from replication.protocol.effects import Committed

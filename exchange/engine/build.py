@@ -17,7 +17,7 @@ from exchange.model.built_from import OLD, is_stale
 
 AUTO = "auto"
 EXTENSION = "exchange.engine.native._core"
-NATIVE_SOURCES = ("engine/native/src",)
+NATIVE_SOURCES = ("engine/native/src", "include")
 BUILT_ENGINES: tuple[str, ...] = tuple(
     name
     for name in ENGINE_NAMES

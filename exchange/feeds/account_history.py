@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 from exchange.feeds.history import History
 from exchange.feeds.index_keys import MOVES, accounts_of
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.subscription import HistoryGone
-from exchange.feeds.turns import Turns
 from exchange.model.event import Event
 from exchange.model.event_scan import newest_first
 from exchange.model.instrument import Account

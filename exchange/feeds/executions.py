@@ -11,8 +11,8 @@ from itertools import islice
 from typing import Any
 
 from exchange.feeds.history import History
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.subscription import TAKEN_WEIGHT, LiveQueue, Readers
-from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 from exchange.model.excerpt import EXCERPT_EVENTS, By, Excerpt, excerpts
 

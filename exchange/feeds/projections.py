@@ -15,10 +15,10 @@ from exchange.feeds.executions import ExecutionFeed
 from exchange.feeds.history import History
 from exchange.feeds.indications import IndicationFeed
 from exchange.feeds.order_books import OrderBooks
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.statistics import Statistics
 from exchange.feeds.status_feed import StatusFeed
 from exchange.feeds.trades import TradeFeed
-from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 
 

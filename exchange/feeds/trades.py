@@ -12,8 +12,8 @@ from typing import Any, NamedTuple, get_args
 
 from exchange.feeds.history import History
 from exchange.feeds.index_keys import EXEC_TYPES, Revision
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.subscription import HistoryGone, LiveQueue, Readers
-from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of, newest_first

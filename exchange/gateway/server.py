@@ -20,7 +20,6 @@ from grpc_health.v1 import health, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2_grpc
 from prometheus_client import REGISTRY, CollectorRegistry
 
-from exchange.address import join_address
 from exchange.api.v1 import (
     admin_service_pb2,
     cluster_service_pb2,
@@ -31,15 +30,16 @@ from exchange.api.v1 import (
     reference_data_service_pb2,
     risk_service_pb2,
 )
-from exchange.config import NodeConfig
+from exchange.config.address import join_address
+from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
 from exchange.gateway.access.auth import TokenAuthenticator
 from exchange.gateway.access.callers import Callers
 from exchange.gateway.access.credentials import Credentials
 from exchange.gateway.access.open_files import connections_max
+from exchange.gateway.admission import build_door
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.dispatch import Dispatcher
-from exchange.gateway.door import build_door
 from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import call_metrics
 from exchange.gateway.ports import Core, StatusCore

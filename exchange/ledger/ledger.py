@@ -19,7 +19,7 @@ from exchange.engine.port import Engine
 from exchange.errors import InvariantViolation
 from exchange.ledger.accounts import FIRST, Kind, LedgerAccount, Place, Posting, Unit
 from exchange.ledger.postings import Terms, terms_of, transaction_of
-from exchange.ledger.told_trades import ToldTrades
+from exchange.ledger.reported_trades import ToldTrades
 from exchange.model.batch import EventBatch
 from exchange.model.event import Event, InstrumentChanged, Trade, TradingDayChanged
 from exchange.model.event_scan import kinds_of, trade_fingerprint

@@ -24,7 +24,7 @@ def sources_id(folders: Iterable[str]) -> str:
     digest = hashlib.sha256()
     found = False
     for folder in folders:
-        for path in sorted(ROOT.joinpath(folder).glob("*.?pp")):
+        for path in sorted(ROOT.joinpath(folder).rglob("*.?pp")):
             digest.update(path.name.encode() + b"\0" + path.read_bytes())
             found = True
     return digest.hexdigest() if found else ""

@@ -49,9 +49,7 @@ try:
 except ImportError:  # an optional extension: the plain functions answer
     NATIVE_SCAN = False
 else:  # one that is older than its sources is left alone
-    NATIVE_SCAN = not is_stale(
-        getattr(_scan, "SOURCES_ID", OLD), ("model/native/src", "engine/native/src")
-    )
+    NATIVE_SCAN = not is_stale(getattr(_scan, "SOURCES_ID", OLD), ("model/native/src", "include"))
 
 
 _OfTwo = Trade | TradeBusted | TradeCorrected

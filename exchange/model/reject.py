@@ -1,7 +1,8 @@
 """Why a command was refused: numbers in blocks per layer, and a text that says what to do.
 
 Room: the numbers, their texts and nothing else. Append only: a number is never changed or reused.
-The *order* in which the reasons are checked is the engine's (`engine/reference/ladder.py`).
+The *order* in which the reasons are checked is the engine's
+(`engine/reference/orders/validation.py`).
 
 | block | layer                                   |
 |-------|-----------------------------------------|

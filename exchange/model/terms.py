@@ -1,7 +1,8 @@
 """What an order says beyond price and quantity: its terms (RULEBOOK R3.1, R3.3).
 
 Room: two values, as entered and as changed by a replace. Plain orders have `NO_TERMS` and travel
-without them. What goes together is the ladder's to judge (`engine/reference/terms_ladder.py`).
+without them. What goes together is the ladder's to judge
+(`engine/reference/orders/terms_validation.py`).
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ import itertools
 import time
 from pathlib import Path
 
-from chaos.process import NodeProcess
+from chaos.rig.process import NodeProcess
 from tests.bench.figures import Report
 from tests.flow_replay import messages_of, replay, set_up
 from tests.real_flow import EVENTS, make_tape, read_events, recording

@@ -8,13 +8,13 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from chaos.process import NodeProcess
-from exchange.config import NodeConfig
+from chaos.rig.process import NodeProcess
+from exchange.config.node_config import NodeConfig
 from exchange.engine.build import AUTO, BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine, digest_of
 from exchange.model.batch import EventBatch
 from exchange.model.codec import decode_entry_head
-from exchange.open_data import open_data
+from exchange.node.data.open_data import open_data
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.data_directory import DataDirectory
 from tests.bench.figures import Report

@@ -27,10 +27,10 @@ from contextlib import contextmanager
 from operator import truediv
 from pathlib import Path
 
-from chaos.cluster import Cluster
-from chaos.site import loopback
+from chaos.rig.cluster import Cluster
+from chaos.rig.site import loopback
 from exchange.client import AsyncClient
-from exchange.node import SWITCH_INTERVAL_S
+from exchange.node.composition import SWITCH_INTERVAL_S
 from replication.identity import DR
 from tests.bench.figures import Report
 from tests.bench.load_client import run_load

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from chaos.process import NodeProcess
+from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient, instrument, new_order
 from exchange.model.enums import StpMode, TimeInForce
 

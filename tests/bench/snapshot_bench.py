@@ -12,12 +12,12 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-from chaos.process import NodeProcess
+from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient
-from exchange.config import NodeConfig
+from exchange.config.node_config import NodeConfig
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE, Engine
-from exchange.open_data import open_data
+from exchange.node.data.open_data import open_data
 from tests.bench.figures import Report
 from tests.bench.open_loop import open_loop
 from tests.bench.served_node import OrderFlow

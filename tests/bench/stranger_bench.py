@@ -13,7 +13,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from chaos.process import NodeProcess
+from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient
 from exchange.client.errors import ClientError
 from tests.bench.figures import Report

@@ -21,10 +21,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
 
-from exchange.config import load_config
+from exchange.config.node_config import load_config
 from exchange.engine.reference.engine import ReferenceEngine
-from exchange.market import engine_recovery
-from exchange.node import serve
+from exchange.node.composition import serve
+from exchange.node.market import engine_recovery
 from exchange.sequencer.committer import Committer
 from exchange.sequencer.sequencer import Draft, Sequencer
 from replication.protocol.membership import Membership

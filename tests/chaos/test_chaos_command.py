@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from chaos.__main__ import main
-from chaos.checker import Violation
-from chaos.kill9 import Summary
-from chaos.process import Settings, to_toml
-from chaos.report import kill9_table, percentile, write
+from chaos.checks.checker import Violation
+from chaos.rig.process import Settings, to_toml
+from chaos.runs.kill9 import Summary
+from chaos.runs.report import kill9_table, percentile, write
 
 
 @pytest.mark.timeout(120)

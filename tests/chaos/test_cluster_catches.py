@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos import shim
-from chaos.cluster_run import run
-from chaos.faults import FAULTS
+from chaos.faults.catalog import FAULTS
+from chaos.rig import shim
+from chaos.runs.cluster_run import run
 
 NODE = Path(__file__).with_name("faulty_node.py")
 SEED = 3

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.kill9 import Summary, run
+from chaos.runs.kill9 import Summary, run
 
 NODE = Path(__file__).with_name("faulty_node.py")
 SEED = 3

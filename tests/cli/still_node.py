@@ -9,8 +9,8 @@ import signal
 import sys
 from pathlib import Path
 
-from cli.local_exchange import write_endpoint
-from exchange.config import load_config
+from cli.local.local_exchange import write_endpoint
+from exchange.config.node_config import load_config
 from storage.lock import DirectoryLock
 
 

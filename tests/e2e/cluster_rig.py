@@ -11,10 +11,10 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from cli.cluster_files import lay_out
-from exchange.cluster.node import ClusterNode
-from exchange.config import load_config
-from exchange.node import AnyNode, build_node
+from cli.local.cluster_files import lay_out
+from exchange.config.node_config import load_config
+from exchange.node.cluster.node import ClusterNode
+from exchange.node.composition import AnyNode, build_node
 
 WAIT_S = 20.0
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos import dr_move
-from chaos.cluster_run import run
-from chaos.scenarios import SCENARIOS
+from chaos.runs import dr_move
+from chaos.runs.cluster_run import run
+from chaos.runs.scenarios import SCENARIOS
 
 ALWAYS = "facebook"
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from cli import pki
-from exchange.cluster import link_certificates
-from exchange.cluster.arbiter_node import ArbiterNode
+from cli.security import pki
+from exchange.node.cluster import link_certificates
+from exchange.node.cluster.arbiter_node import ArbiterNode
 from tests.e2e.cluster_rig import clustered
 
 

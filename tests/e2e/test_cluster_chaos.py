@@ -2,7 +2,8 @@
 
 20 kill -9 in CI, 6 elsewhere; 5 partitions, a disk that hangs and a clock that jumps, under load.
 
-The run is `chaos/cluster_run.py`, the judge `chaos/checker.py`. More of it: `make chaos`.
+The run is `chaos/runs/cluster_run.py`, the judge `chaos/checks/checker.py`. More of it: `make
+chaos`.
 """
 
 from __future__ import annotations
@@ -11,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from chaos import behind, shim
-from chaos.cluster_run import draw, run
-from chaos.fault import SHIM
-from chaos.faults import BAD_CLOCKS, BAD_DISKS, DOUBLES, FAULTS, LOST_COPIES, PRUNED
+from chaos.faults.catalog import BAD_CLOCKS, BAD_DISKS, DOUBLES, FAULTS, LOST_COPIES, PRUNED
+from chaos.faults.fault import SHIM
+from chaos.rig import shim
+from chaos.runs import behind
+from chaos.runs.cluster_run import draw, run
 from tests.in_ci import often
 
 KILLS = often(6, in_ci=20)

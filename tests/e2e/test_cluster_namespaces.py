@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos import namespaces
-from chaos.cluster_run import run
-from chaos.faults import FAULTS, NAMESPACED
+from chaos.faults.catalog import FAULTS, NAMESPACED
+from chaos.rig import namespaces
+from chaos.runs.cluster_run import run
 
 PARTED = ("deafen_primary", "mute_primary", "part_data_nodes", "reconnect_storm")
 

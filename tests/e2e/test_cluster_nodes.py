@@ -10,15 +10,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from exchange.cluster import node as cluster_node
-from exchange.cluster.node import ClusterNode
-from exchange.config import load_config
+from exchange.config.node_config import load_config
 from exchange.errors import NotLeader, NotServing, OperatorFault, OutcomeUnknown
-from exchange.market.unanswered import failure_of
 from exchange.model.batch import Outcome
 from exchange.model.codec import command_records, decode_command, encode_command
 from exchange.model.command import RecordMembership
-from exchange.node import Node, build_node
+from exchange.node.cluster import node as cluster_node
+from exchange.node.cluster.node import ClusterNode
+from exchange.node.composition import Node, build_node
+from exchange.node.market.unanswered import failure_of
 from exchange.sequencer.sequencer import Submission
 from storage.segment import read_segment
 from tests.e2e.cluster_rig import Cluster, clustered

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from cli.local_exchange import is_alive, running
+from cli.local.local_exchange import is_alive, running
 from tests.cli.conftest import Exctl, Up, exchange, run
 
 pytestmark = pytest.mark.timeout(200)

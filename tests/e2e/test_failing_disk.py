@@ -14,11 +14,11 @@ from typing import Any
 
 import pytest
 
-from chaos.checker import Checker
-from chaos.facts import fact_of_report
-from chaos.history import History, Key
-from chaos.journal_reader import entries
-from chaos.process import NodeProcess, Settings
+from chaos.checks.checker import Checker
+from chaos.checks.facts import fact_of_report
+from chaos.checks.history import History, Key
+from chaos.checks.journal_reader import entries
+from chaos.rig.process import NodeProcess, Settings
 from exchange.client import (
     AsyncClient,
     OutcomeUnknownError,

@@ -1,6 +1,7 @@
 """kill -9 at any moment, many times under load: what was acknowledged is there, exactly once.
 
-The scenario is `chaos/kill9.py`, the judge `chaos/checker.py`; `tests/chaos` shows that it judges.
+The scenario is `chaos/runs/kill9.py`, the judge `chaos/checks/checker.py`; `tests/chaos` shows that
+it judges.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.kill9 import run
+from chaos.runs.kill9 import run
 from tests.in_ci import often
 
 

@@ -19,8 +19,8 @@ from typing import TypeVar
 
 import pytest
 
-from chaos.bulk import MEMBERS, PROBE, set_up, trade_a_day
-from chaos.cluster import Cluster
+from chaos.clients.bulk import MEMBERS, PROBE, set_up, trade_a_day
+from chaos.rig.cluster import Cluster
 from replication.links.port import QUEUE_BYTES_MAX
 
 T = TypeVar("T")

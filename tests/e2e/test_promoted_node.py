@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from exchange.errors import OperatorFault
-from exchange.superseded import SUPERSEDED_FILE
+from exchange.node.data.superseded import SUPERSEDED_FILE
 from tests.e2e.cluster_rig import Cluster
 from tests.node_rig import STOCK, send, trade
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.process import NodeProcess
-from cli import pki
-from cli.ports import LOOPBACK
+from chaos.rig.process import NodeProcess
+from cli.local.ports import LOOPBACK
+from cli.security import pki
 from tests.exchange.gateway.raw_call import GET_ORDER, raw_call, raw_message
 
 CALLS = 20

@@ -19,9 +19,9 @@ from typing import Any
 
 import pytest
 
-from chaos.checker import Checker
-from chaos.journal_reader import entries
-from chaos.process import NodeProcess
+from chaos.checks.checker import Checker
+from chaos.checks.journal_reader import entries
+from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient
 from tests.flow_replay import content_of, messages_of, replay, set_up
 from tests.real_flow import EVENTS, Content, Tape, make_tape, read_events, recording

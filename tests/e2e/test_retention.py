@@ -12,11 +12,11 @@ from click.testing import CliRunner
 
 from cli.exctl import main as exctl
 from exchange.client import AsyncClient, SeqNotAvailableError
-from exchange.config import NodeConfig, RetentionConfig, SnapshotConfig
+from exchange.config.node_config import NodeConfig, RetentionConfig, SnapshotConfig
 from exchange.engine.build import build_engine
-from exchange.market import pruner
 from exchange.model.codec import encode_command
-from exchange.node import Node
+from exchange.node.composition import Node
+from exchange.node.market import pruner
 from replication.local_log import LocalLog
 from storage.archive import scan_all
 from storage.data_directory import DataDirectory

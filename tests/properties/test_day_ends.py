@@ -8,7 +8,7 @@ from typing import NamedTuple
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
-from exchange.engine.reference.idempotency import LATE_NAMES_NS
+from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS
 from exchange.model import command as c
 from exchange.model import event as e
 from exchange.model.auction_command import SetDayEnds

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.errands import Errands
+from replication.background_io import Errands
 from replication.protocol import effects as e
 from replication.protocol import log_stream
 from replication.protocol.log_stream import SnapshotFacts

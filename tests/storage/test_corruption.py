@@ -177,7 +177,7 @@ def test_missing_and_exchanged_entries_are_named(damaged: Path) -> None:
 
 
 def test_an_entry_with_a_good_crc_that_breaks_the_chain_is_named(damaged: Path) -> None:
-    from storage.format import encode_log_record  # noqa: PLC0415 - forges one record
+    from storage.format import encode_log_record
 
     with DataDirectory.open(damaged, create=False) as directory:
         journal = directory.journal

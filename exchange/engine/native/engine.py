@@ -27,8 +27,8 @@ from exchange.engine.port import (
     OrderView,
     PositionView,
 )
-from exchange.engine.reference import rows as r
-from exchange.engine.reference.dark_sections import DARK_BOOK_ROW
+from exchange.engine.reference.snapshot import rows as r
+from exchange.engine.reference.snapshot.dark_sections import DARK_BOOK_ROW
 from exchange.engine.risk_pages import BEGINNING, Ids, RiskPlace, read_settings
 from exchange.engine.risk_views import (
     BalanceView,

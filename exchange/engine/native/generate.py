@@ -11,8 +11,8 @@ import enum
 from typing import Any
 
 from exchange.engine.native import view_rows
-from exchange.engine.reference.idempotency import LATE_NAMES_NS, LATE_REQUESTS_NS
-from exchange.engine.reference.sections import SECTIONS
+from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS, LATE_REQUESTS_NS
+from exchange.engine.reference.snapshot.sections import SECTIONS
 from exchange.model import enums, reject, risk
 from exchange.model.command import CommandKind
 from exchange.model.event import EventKind

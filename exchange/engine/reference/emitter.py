@@ -6,7 +6,7 @@ held back, and `finish` closes each command with LevelChanged, BboChanged and th
 
 from __future__ import annotations
 
-from exchange.engine.reference.phase_table import CALL_PHASES
+from exchange.engine.reference.control.phase_table import CALL_PHASES
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.codec import encode_event

@@ -10,7 +10,7 @@ its chapter; it judges nothing itself. Rules fixed here:
 - Timers due at that time (<=) fire first, in (time, id) order, each finished like a command. In an
   entry that begins with EpochStarted they fire behind that: they fell due while nobody led, and
   the sessions had been lost before (R9.2).
-- The after-effects of a command (R4.6-R4.8, `aftermath.py`) are part of it.
+- The after-effects of a command (R4.6-R4.8, `triggers.py`) are part of it.
 - The indicative uncross of calls is published last (R6.1, `calls.py`), under the last command's
   number.
 - A record that does not decode gives CommandIgnored and nothing else.
@@ -40,38 +40,39 @@ from exchange.engine.port import (
     OrderView,
     PositionView,
 )
-from exchange.engine.reference import portfolio, queries
-from exchange.engine.reference.admin import AdminRule, carry_out, foresee
-from exchange.engine.reference.aftermath import follow
-from exchange.engine.reference.bust import BUST_RULES
-from exchange.engine.reference.calls import publish_indicative
-from exchange.engine.reference.cancel import cancel_order, mass_cancel
-from exchange.engine.reference.canonical import decode_state, encode_state
-from exchange.engine.reference.cash import CASH_RULES
-from exchange.engine.reference.dark_rules import DARK_RULES
-from exchange.engine.reference.due import fire
-from exchange.engine.reference.emergency import EMERGENCY_RULES
-from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.halts import HALT_RULES
-from exchange.engine.reference.idempotency import OPERATORS, fingerprint
-from exchange.engine.reference.killswitch import KILL_SWITCH_RULES
-from exchange.engine.reference.limits import LIMIT_RULES
-from exchange.engine.reference.new_order import new_order, new_order_with_terms
-from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.phase import PHASE_RULES
-from exchange.engine.reference.refdata import REFDATA_RULES
-from exchange.engine.reference.replace import replace_order, replace_order_with_terms
-from exchange.engine.reference.restrict import RESTRICT_RULES
-from exchange.engine.reference.risk_books import VENUE
-from exchange.engine.reference.rules import RULES_RULES
-from exchange.engine.reference.schedule import SCHEDULE_RULES
-from exchange.engine.reference.sessions import (
+from exchange.engine.reference import queries
+from exchange.engine.reference.accounts import portfolio
+from exchange.engine.reference.accounts.bust import BUST_RULES
+from exchange.engine.reference.accounts.cash import CASH_RULES
+from exchange.engine.reference.accounts.split import SPLIT_RULES
+from exchange.engine.reference.auctions.calls import publish_indicative
+from exchange.engine.reference.control.admin import AdminRule, carry_out, foresee
+from exchange.engine.reference.control.emergency import EMERGENCY_RULES
+from exchange.engine.reference.control.halts import HALT_RULES
+from exchange.engine.reference.control.phase import PHASE_RULES
+from exchange.engine.reference.control.refdata import REFDATA_RULES
+from exchange.engine.reference.control.rules import RULES_RULES
+from exchange.engine.reference.control.schedule import SCHEDULE_RULES
+from exchange.engine.reference.control.sessions import (
     epoch_started,
     membership_recorded,
     session_closed,
     session_opened,
 )
-from exchange.engine.reference.split import SPLIT_RULES
+from exchange.engine.reference.control.timer_actions import fire
+from exchange.engine.reference.dark.dark_rules import DARK_RULES
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.cancel import cancel_order, mass_cancel
+from exchange.engine.reference.orders.idempotency import OPERATORS, fingerprint
+from exchange.engine.reference.orders.new_order import new_order, new_order_with_terms
+from exchange.engine.reference.orders.replace import replace_order, replace_order_with_terms
+from exchange.engine.reference.orders.triggers import follow
+from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
+from exchange.engine.reference.risk.limits import LIMIT_RULES
+from exchange.engine.reference.risk.restrict import RESTRICT_RULES
+from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.engine.reference.state import State
 from exchange.engine.risk_pages import BEGINNING, RiskPlace
 from exchange.engine.risk_views import PortfolioView, RiskView, TradeView

@@ -16,7 +16,7 @@ from exchange.engine.port import (
     OrderView,
     PositionView,
 )
-from exchange.engine.reference.order import Order
+from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.state import Listing, State
 from exchange.model.dark import DarkIndication
 

@@ -13,21 +13,21 @@ from typing import NamedTuple
 from sortedcontainers import SortedList
 
 from exchange.engine.port import KillSwitchView
-from exchange.engine.reference.book import Book
-from exchange.engine.reference.contingent import is_contingent
-from exchange.engine.reference.dark_book import DarkBook
-from exchange.engine.reference.idempotency import (
+from exchange.engine.reference.book.open_orders import OpenOrders
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.order_book import Book
+from exchange.engine.reference.book.stop_index import StopIndex
+from exchange.engine.reference.control.session_state import SessionState
+from exchange.engine.reference.control.timers import TimerKind, Timers
+from exchange.engine.reference.dark.dark_book import DarkBook
+from exchange.engine.reference.orders.contingent import is_contingent
+from exchange.engine.reference.orders.idempotency import (
     LATE_NAMES_NS,
     RememberedOrder,
     RememberedRequest,
     is_late_request,
 )
-from exchange.engine.reference.open_orders import OpenOrders
-from exchange.engine.reference.order import Order
-from exchange.engine.reference.risk_books import RiskBooks
-from exchange.engine.reference.session_state import SessionState
-from exchange.engine.reference.stop_index import StopIndex
-from exchange.engine.reference.timers import TimerKind, Timers
+from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.instrument import Account, Instrument, Member

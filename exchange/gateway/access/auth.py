@@ -4,7 +4,8 @@ Room: metadata and TLS facts into a `Principal`; what it may do is `principal.py
 
 | mode        | proof                                            | where                           |
 |-------------|--------------------------------------------------|---------------------------------|
-| open        | `lockstep-member` / `lockstep-operator` metadata | loopback only (config.py)       |
+| open        | `lockstep-member` / `lockstep-operator` metadata | loopback only (node_config.py)
+|
 | token       | `authorization: Bearer TOKEN`                    | `auth.token_file`               |
 | certificate | `member:NAME` / `operator:NAME` in SAN or CN     | `tls.client_ca_file`            |
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import grpc
 
-from exchange.config import NodeConfig
+from exchange.config.node_config import NodeConfig
 from exchange.gateway.access.auth import Authenticator, TokenAuthenticator, build_authenticator
 from exchange.gateway.access.served_certificates import ServedCertificates
 from exchange.gateway.access.token_watch import TokenWatch

@@ -20,9 +20,9 @@ from typing import NamedTuple
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 
+from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
 from exchange.gateway.access.served_certificates import read_pem
-from exchange.watched_files import WatchedFiles
 
 log = logging.getLogger("lockstep.gateway")
 

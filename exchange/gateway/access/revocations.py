@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from exchange.config import TlsConfig
+from exchange.config.node_config import TlsConfig
 from exchange.errors import ClientFault
 from exchange.gateway.access.auth import AuthContext, Authenticator, Metadata
 from exchange.gateway.access.principal import Principal

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import grpc
 
-from exchange.config import TlsConfig
+from exchange.config.node_config import TlsConfig
+from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
-from exchange.gateway.access.certificate_end import CertificateEnds, certificate_ends
-from exchange.watched_files import WatchedFiles
+from exchange.gateway.access.certificate_expiry import CertificateEnds, certificate_ends
 
 log = logging.getLogger("lockstep.gateway")
 

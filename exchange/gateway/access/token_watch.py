@@ -10,9 +10,9 @@ import logging
 from collections.abc import Callable
 from pathlib import Path
 
+from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
 from exchange.gateway.access.auth import TokenAuthenticator, read_token_file
-from exchange.watched_files import WatchedFiles
 
 log = logging.getLogger("lockstep.gateway")
 

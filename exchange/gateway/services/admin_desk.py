@@ -1,17 +1,15 @@
-"""How an administrative command is carried out: operator, log, outcome, answer.
+"""The path of every admin RPC: authorise, build the command, log it, answer.
 
-Room: the one course that every admin RPC takes; what it says is the servicers' business.
-
-    by = desk.signature(call, request.request_id)         who, and under which key
-    command = SomeCommand(..., by.request_id, by.operator)
-    return await desk.answer(command, pb.SomeResponse)    header and poss_dup are filled in
+An RPC that only acknowledges is a function from request to command under `admin_rpc`. One that
+returns more calls `signature` and `carry_out` itself.
 
 With `validate_only` nothing is logged: the engine says what would come of the command.
 """
 
 from __future__ import annotations
 
-from typing import NamedTuple, Protocol, TypeVar
+from collections.abc import Awaitable, Callable
+from typing import Any, Protocol, TypedDict, TypeVar
 
 from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.errors import ClientFault, InvariantViolation
@@ -40,11 +38,29 @@ class Acknowledgement(Protocol):
 A = TypeVar("A", bound=Acknowledgement)
 
 
-class Signature(NamedTuple):
+class Signature(TypedDict):
     """What stands in every administrative command: its idempotency key, and who gave it."""
 
     request_id: str
     operator: str
+
+
+def admin_rpc(
+    response: type[A],
+) -> Callable[[Callable[[Any, Any, Signature], Command]], Callable[[Any, Any, Call], Awaitable[A]]]:
+    """Turn a method that builds a command into an RPC handler of a servicer with a `_desk`."""
+
+    def decorate(
+        build: Callable[[Any, Any, Signature], Command],
+    ) -> Callable[[Any, Any, Call], Awaitable[A]]:
+        async def handle(self: Any, request: Any, call: Call) -> A:
+            desk: AdminDesk = self._desk
+            by = desk.signature(call, request.request_id)
+            return await desk.answer(build(self, request, by), response)
+
+        return handle
+
+    return decorate
 
 
 class AdminDesk:
@@ -56,7 +72,7 @@ class AdminDesk:
     def signature(self, call: Call, request_id: str) -> Signature:
         """Who calls under which key; ClientFault if it is no operator, or the key no identifier."""
         operator = operator_of(call.principal)
-        return Signature(identifier(request_id, "request_id"), operator)
+        return Signature(request_id=identifier(request_id, "request_id"), operator=operator)
 
     async def answer(self, command: Command, response: type[A]) -> A:
         """As `carry_out`, the response alone."""

@@ -43,8 +43,7 @@ class AdminServicer(AuctionControl):
         """Add an instrument."""
         by = self._desk.signature(call, request.request_id)
         command = CreateInstrument(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument=to.instrument_of(request.instrument),
         )
         answer, outcome = await self._desk.carry_out(command, pb.CreateInstrumentResponse)
@@ -59,8 +58,7 @@ class AdminServicer(AuctionControl):
         symbol = request.instrument.symbol
         current = named_instrument(self._core.directory, symbol, "instrument.symbol")
         command = UpdateInstrument(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument=to.updated_instrument(
                 current, request.instrument, list(request.update_mask.paths)
             ),
@@ -77,8 +75,7 @@ class AdminServicer(AuctionControl):
         by = self._desk.signature(call, request.request_id)
         symbol = fields.required_name(request.symbol, "symbol")
         command = SplitInstrument(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument_id=instrument_filter(symbol, self._core.directory),
             num=request.num,
             den=request.den,
@@ -97,8 +94,7 @@ class AdminServicer(AuctionControl):
         """Add a member with one account of the same name."""
         by = self._desk.signature(call, request.request_id)
         command = CreateMember(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             name=fields.required_name(request.name, "name"),
         )
         answer, outcome = await self._desk.carry_out(command, pb.CreateMemberResponse)
@@ -113,8 +109,7 @@ class AdminServicer(AuctionControl):
         by = self._desk.signature(call, request.request_id)
         directory = self._core.directory
         command = UpdateMember(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             member_id=to.member_id_of_name(request.member, directory),
             standing=fields.enum_number(request.standing, Standing, "standing"),
         )
@@ -146,8 +141,7 @@ class AdminServicer(AuctionControl):
         """Add an account to a member."""
         by = self._desk.signature(call, request.request_id)
         command = CreateAccount(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             member_id=to.member_id_of_name(request.member, self._core.directory),
             name=fields.required_name(request.name, "name"),
         )
@@ -184,8 +178,7 @@ class AdminServicer(AuctionControl):
         by = self._desk.signature(call, request.request_id)
         directory = self._core.directory
         command = UpdateAccount(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             account_id=to.account_id_of_name(request.member, request.account, directory),
             standing=fields.enum_number(request.standing, Standing, "standing"),
         )

@@ -10,6 +10,7 @@ from exchange.engine.port import AuctionView, Engine
 from exchange.errors import ClientFault
 from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
+from exchange.gateway.services.admin_desk import Signature, admin_rpc
 from exchange.gateway.services.market_control import MarketControl
 from exchange.gateway.translate import admin as to
 from exchange.gateway.translate import field_checks as fields
@@ -18,7 +19,7 @@ from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.named import unknown_instrument
 from exchange.gateway.translate.orders import instrument_filter
 from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
-from exchange.model.command import SetPhase
+from exchange.model.command import Command, SetPhase
 from exchange.model.enums import BreakerScope, HaltScope, Phase
 from exchange.model.layout import LIST_MAX
 from exchange.model.trading_rules import BREAKER_LEVELS, DayEnd, ScheduleStep, TradingRules
@@ -27,16 +28,14 @@ from exchange.model.trading_rules import BREAKER_LEVELS, DayEnd, ScheduleStep, T
 class AuctionControl(MarketControl):
     """Answers the part of AdminService about phases, auctions, schedules and protection."""
 
-    async def SetPhase(self, request: pb.SetPhaseRequest, call: Call) -> pb.SetPhaseResponse:
+    @admin_rpc(pb.SetPhaseResponse)
+    def SetPhase(self, request: pb.SetPhaseRequest, by: Signature) -> Command:
         """Move an instrument to a phase."""
-        by = self._desk.signature(call, request.request_id)
-        command = SetPhase(
-            operator=by.operator,
-            request_id=by.request_id,
+        return SetPhase(
+            **by,
             instrument_id=self._number(request.symbol),
             phase=fields.enum_number(request.phase, Phase, "phase"),
         )
-        return await self._desk.answer(command, pb.SetPhaseResponse)
 
     async def SetTradingRules(
         self, request: pb.SetTradingRulesRequest, call: Call
@@ -61,45 +60,36 @@ class AuctionControl(MarketControl):
             breaker_cutoff_ns=given.breaker_cutoff_ns,
             min_closing_qty=given.min_closing_qty,
         )
-        return await self._desk.answer(
-            SetTradingRules(rules, by.request_id, by.operator), pb.SetTradingRulesResponse
-        )
+        return await self._desk.answer(SetTradingRules(rules, **by), pb.SetTradingRulesResponse)
 
-    async def SetSchedule(
-        self, request: pb.SetScheduleRequest, call: Call
-    ) -> pb.SetScheduleResponse:
+    @admin_rpc(pb.SetScheduleResponse)
+    def SetSchedule(self, request: pb.SetScheduleRequest, by: Signature) -> Command:
         """Replace what is to come of a schedule."""
-        by = self._desk.signature(call, request.request_id)
         _check_count(len(request.steps), "steps")
         instrument_id, asset_class = to.trading_scope(
             request.symbol, request.asset_class, self._core.directory
         )
-        command = SetSchedule(
-            operator=by.operator,
-            request_id=by.request_id,
+        return SetSchedule(
+            **by,
             instrument_id=instrument_id,
             asset_class=asset_class,
             steps=tuple(_step(step) for step in request.steps),
         )
-        return await self._desk.answer(command, pb.SetScheduleResponse)
 
-    async def SetDayEnds(self, request: pb.SetDayEndsRequest, call: Call) -> pb.SetDayEndsResponse:
+    @admin_rpc(pb.SetDayEndsResponse)
+    def SetDayEnds(self, request: pb.SetDayEndsRequest, by: Signature) -> Command:
         """Replace the times at which the trading day ends."""
-        by = self._desk.signature(call, request.request_id)
         _check_count(len(request.ends_ns), "ends_ns")
-        command = SetDayEnds(
-            operator=by.operator,
-            request_id=by.request_id,
+        return SetDayEnds(
+            **by,
             ends=tuple(DayEnd(ts_ns) for ts_ns in request.ends_ns),
         )
-        return await self._desk.answer(command, pb.SetDayEndsResponse)
 
     async def SetIndex(self, request: pb.SetIndexRequest, call: Call) -> pb.SetIndexResponse:
         """Publish a new value of the index."""
         by = self._desk.signature(call, request.request_id)
         command = SetIndex(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument_id=self._number(request.symbol),
             price=request.price,
         )

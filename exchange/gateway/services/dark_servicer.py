@@ -49,9 +49,7 @@ class DarkServicer:
             min_block_qty=given.min_block_qty,
             cross_interval_ns=given.cross_interval_ns,
         )
-        return await self._desk.answer(
-            SetDarkRules(rules, by.request_id, by.operator), pb.SetDarkRulesResponse
-        )
+        return await self._desk.answer(SetDarkRules(rules, **by), pb.SetDarkRulesResponse)
 
     async def GetDarkBook(
         self, request: pb.GetDarkBookRequest, call: Call

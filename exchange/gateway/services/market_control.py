@@ -10,7 +10,7 @@ from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.admin_desk import AdminDesk
+from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.translate import admin as to
 from exchange.gateway.translate import field_checks as fields
 from exchange.gateway.translate.header import response_header
@@ -24,6 +24,7 @@ from exchange.gateway.translate.page_token import (
 )
 from exchange.model.command import (
     CloseSession,
+    Command,
     EngageKillSwitch,
     Halt,
     OpenSession,
@@ -47,8 +48,7 @@ class MarketControl:
         """Open the trading session."""
         by = self._desk.signature(call, request.request_id)
         command = OpenSession(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument_id=instrument_filter(request.symbol, self._core.directory),
         )
         answer, outcome = await self._desk.carry_out(command, pb.OpenSessionResponse)
@@ -61,8 +61,7 @@ class MarketControl:
         """Close the trading session."""
         by = self._desk.signature(call, request.request_id)
         command = CloseSession(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             instrument_id=instrument_filter(request.symbol, self._core.directory),
         )
         answer, outcome = await self._desk.carry_out(
@@ -82,8 +81,7 @@ class MarketControl:
             request.symbol, request.asset_class, directory
         )
         command = Halt(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             reason=fields.text(request.reason, "reason"),
             instrument_id=instrument_id,
             asset_class=asset_class,
@@ -106,8 +104,7 @@ class MarketControl:
             request.symbol, request.asset_class, directory
         )
         command = Resume(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             reason=fields.text(request.reason, "reason"),
             instrument_id=instrument_id,
             asset_class=asset_class,
@@ -124,8 +121,7 @@ class MarketControl:
         by = self._desk.signature(call, request.request_id)
         scope, target_id = to.kill_target(request.target, self._core.directory)
         command = EngageKillSwitch(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             reason=fields.text(request.reason, "reason"),
             scope=scope,
             target_id=target_id,
@@ -136,20 +132,16 @@ class MarketControl:
         answer.canceled_count = outcome.canceled_count
         return answer
 
-    async def ReleaseKillSwitch(
-        self, request: pb.ReleaseKillSwitchRequest, call: Call
-    ) -> pb.ReleaseKillSwitchResponse:
+    @admin_rpc(pb.ReleaseKillSwitchResponse)
+    def ReleaseKillSwitch(self, request: pb.ReleaseKillSwitchRequest, by: Signature) -> Command:
         """Take new orders in scope again."""
-        by = self._desk.signature(call, request.request_id)
         scope, target_id = to.kill_target(request.target, self._core.directory)
-        command = ReleaseKillSwitch(
-            operator=by.operator,
-            request_id=by.request_id,
+        return ReleaseKillSwitch(
+            **by,
             reason=fields.text(request.reason, "reason"),
             scope=scope,
             target_id=target_id,
         )
-        return await self._desk.answer(command, pb.ReleaseKillSwitchResponse)
 
     async def ListKillSwitches(
         self, request: pb.ListKillSwitchesRequest, call: Call
@@ -180,8 +172,7 @@ class MarketControl:
         directory = self._core.directory
         member_id, account_id = to.member_filters(request.member, request.account, directory)
         command = OperatorCancel(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             reason=fields.text(request.reason, "reason"),
             member_id=member_id,
             account_id=account_id,

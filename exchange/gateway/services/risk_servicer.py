@@ -17,7 +17,7 @@ from exchange.engine.risk_views import PortfolioView, RiskView
 from exchange.gateway.access.principal import EVERY_MEMBER, operator_of, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.admin_desk import AdminDesk
+from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.translate import admin as names
 from exchange.gateway.translate import field_checks as fields
 from exchange.gateway.translate import risk as to
@@ -36,6 +36,7 @@ from exchange.gateway.translate.page_token import (
     unknown_token,
 )
 from exchange.model import risk_command as c
+from exchange.model.command import Command
 from exchange.model.reject import RejectReason
 from exchange.model.risk import CashDirection, RiskReference
 
@@ -53,107 +54,80 @@ class RiskServicer:
         self._core = core
         self._desk = AdminDesk(core)
 
-    async def SetAccountLimits(
-        self, request: pb.SetAccountLimitsRequest, call: Call
-    ) -> pb.SetAccountLimitsResponse:
+    @admin_rpc(pb.SetAccountLimitsResponse)
+    def SetAccountLimits(self, request: pb.SetAccountLimitsRequest, by: Signature) -> Command:
         """Replace the limits of an account."""
-        by = self._desk.signature(call, request.request_id)
         account_id = names.account_id_of_name(request.member, request.account, self._core.directory)
-        command = c.SetAccountLimits(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.SetAccountLimits(
+            **by,
             limits=to.account_limits_of(request.limits, account_id),
         )
-        return await self._desk.answer(command, pb.SetAccountLimitsResponse)
 
-    async def SetMemberLimits(
-        self, request: pb.SetMemberLimitsRequest, call: Call
-    ) -> pb.SetMemberLimitsResponse:
+    @admin_rpc(pb.SetMemberLimitsResponse)
+    def SetMemberLimits(self, request: pb.SetMemberLimitsRequest, by: Signature) -> Command:
         """Replace rates and tier of a member."""
-        by = self._desk.signature(call, request.request_id)
         member_id = names.member_id_of_name(request.member, self._core.directory)
-        command = c.SetMemberLimits(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.SetMemberLimits(
+            **by,
             limits=to.member_limits_of(request.limits, member_id),
         )
-        return await self._desk.answer(command, pb.SetMemberLimitsResponse)
 
-    async def SetFeeSchedule(
-        self, request: pb.SetFeeScheduleRequest, call: Call
-    ) -> pb.SetFeeScheduleResponse:
+    @admin_rpc(pb.SetFeeScheduleResponse)
+    def SetFeeSchedule(self, request: pb.SetFeeScheduleRequest, by: Signature) -> Command:
         """Replace fees."""
-        by = self._desk.signature(call, request.request_id)
-        command = c.SetFeeSchedule(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.SetFeeSchedule(
+            **by,
             schedule=to.fee_schedule_of(request.schedule, self._core.directory),
         )
-        return await self._desk.answer(command, pb.SetFeeScheduleResponse)
 
-    async def SetAverageDailyVolume(
-        self, request: pb.SetAverageDailyVolumeRequest, call: Call
-    ) -> pb.SetAverageDailyVolumeResponse:
+    @admin_rpc(pb.SetAverageDailyVolumeResponse)
+    def SetAverageDailyVolume(
+        self, request: pb.SetAverageDailyVolumeRequest, by: Signature
+    ) -> Command:
         """Set the volume that R8.10 measures by."""
-        by = self._desk.signature(call, request.request_id)
-        command = c.SetRiskReference(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.SetRiskReference(
+            **by,
             reference=RiskReference(self._instrument_id(request.symbol), request.adv_qty),
         )
-        return await self._desk.answer(command, pb.SetAverageDailyVolumeResponse)
 
-    async def AddRestriction(
-        self, request: pb.AddRestrictionRequest, call: Call
-    ) -> pb.AddRestrictionResponse:
+    @admin_rpc(pb.AddRestrictionResponse)
+    def AddRestriction(self, request: pb.AddRestrictionRequest, by: Signature) -> Command:
         """Put a row on the restricted list."""
-        by = self._desk.signature(call, request.request_id)
-        command = c.Restrict(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.Restrict(
+            **by,
             restriction=to.restriction_of(request.restriction, self._core.directory),
             reason=fields.text(request.reason, "reason"),
         )
-        return await self._desk.answer(command, pb.AddRestrictionResponse)
 
-    async def RemoveRestriction(
-        self, request: pb.RemoveRestrictionRequest, call: Call
-    ) -> pb.RemoveRestrictionResponse:
+    @admin_rpc(pb.RemoveRestrictionResponse)
+    def RemoveRestriction(self, request: pb.RemoveRestrictionRequest, by: Signature) -> Command:
         """Take a row off the restricted list."""
-        by = self._desk.signature(call, request.request_id)
-        command = c.Unrestrict(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.Unrestrict(
+            **by,
             restriction=to.restriction_of(request.restriction, self._core.directory),
             reason=fields.text(request.reason, "reason"),
         )
-        return await self._desk.answer(command, pb.RemoveRestrictionResponse)
 
-    async def AdjustCash(self, request: pb.AdjustCashRequest, call: Call) -> pb.AdjustCashResponse:
+    @admin_rpc(pb.AdjustCashResponse)
+    def AdjustCash(self, request: pb.AdjustCashRequest, by: Signature) -> Command:
         """Record a deposit, or a withdrawal where the amount is negative."""
-        by = self._desk.signature(call, request.request_id)
         account_id = names.account_id_of_name(request.member, request.account, self._core.directory)
         amount = cash_amount(request.amount, "amount")
-        command = c.AdjustCash(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.AdjustCash(
+            **by,
             account_id=account_id,
             direction=_direction(amount),
             amount=abs(amount),
             currency=fields.required_name(request.currency, "currency"),
             reason=fields.text(request.reason, "reason"),
         )
-        return await self._desk.answer(command, pb.AdjustCashResponse)
 
-    async def AdjustPosition(
-        self, request: pb.AdjustPositionRequest, call: Call
-    ) -> pb.AdjustPositionResponse:
+    @admin_rpc(pb.AdjustPositionResponse)
+    def AdjustPosition(self, request: pb.AdjustPositionRequest, by: Signature) -> Command:
         """Record a delivery, or a withdrawal where the quantity is negative."""
-        by = self._desk.signature(call, request.request_id)
         account_id = names.account_id_of_name(request.member, request.account, self._core.directory)
-        command = c.AdjustPosition(
-            operator=by.operator,
-            request_id=by.request_id,
+        return c.AdjustPosition(
+            **by,
             account_id=account_id,
             instrument_id=self._instrument_id(request.symbol),
             direction=_direction(request.qty),
@@ -161,14 +135,12 @@ class RiskServicer:
             price=request.price,
             reason=fields.text(request.reason, "reason"),
         )
-        return await self._desk.answer(command, pb.AdjustPositionResponse)
 
     async def BustTrade(self, request: pb.BustTradeRequest, call: Call) -> pb.BustTradeResponse:
         """Undo a trade."""
         by = self._desk.signature(call, request.request_id)
         command = c.BustTrade(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             trade_id=request.trade_id,
             reason=fields.text(request.reason, "reason"),
         )
@@ -180,8 +152,7 @@ class RiskServicer:
         """Correct a trade."""
         by = self._desk.signature(call, request.request_id)
         command = c.CorrectTrade(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             trade_id=request.trade_id,
             price=request.price,
             qty=request.qty,
@@ -195,8 +166,7 @@ class RiskServicer:
         """Close the market at once."""
         by = self._desk.signature(call, request.request_id)
         command = c.EmergencyClose(
-            operator=by.operator,
-            request_id=by.request_id,
+            **by,
             reason=fields.text(request.reason, "reason"),
         )
         answer, outcome = await self._desk.carry_out(

@@ -18,7 +18,7 @@ log = logging.getLogger("lockstep.gateway")
 
 AUTO = "auto"
 _EXTENSION = "exchange.gateway.native._codec"
-NATIVE_SOURCES = ("gateway/native/src", "engine/native/src")
+NATIVE_SOURCES = ("gateway/native/src", "include")
 BUILT_CODECS: tuple[str, ...] = (
     (PYTHON,) if importlib.util.find_spec(_EXTENSION) is None else (PYTHON, NATIVE)
 )

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from exchange.client import AsyncClient, instrument
-from exchange.config import NodeConfig
-from exchange.node import Node
+from exchange.config.node_config import NodeConfig
+from exchange.node.composition import Node
 from tests.exchange.client.lossy_proxy import LossyProxy
 
 MEMBERS = ("alice", "bob")

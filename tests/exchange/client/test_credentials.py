@@ -20,8 +20,8 @@ from exchange.client import (
     UnavailableError,
 )
 from exchange.client.errors import Fault
-from exchange.config import AuthConfig, NodeConfig, TlsConfig
-from exchange.node import Node
+from exchange.config.node_config import AuthConfig, NodeConfig, TlsConfig
+from exchange.node.composition import Node
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 TOKENS = {"alice": "member", "ann": "operator"}

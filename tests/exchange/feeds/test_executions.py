@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from exchange.feeds import executions
 from exchange.feeds.executions import ExecutionFeed, ExecutionSubscription
 from exchange.feeds.history import History
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.subscription import HistoryGone, SlowReader
-from exchange.feeds.turns import Turns
 from exchange.model import excerpt
 from exchange.model.codec import EventRecord
 from exchange.model.command import Command

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.engine.port import Engine
-from exchange.engine.reference.sessions import RETURN_NS
+from exchange.engine.reference.control.sessions import RETURN_NS
 from exchange.feeds import status_feed
 from exchange.feeds.status_feed import StatusFeed, StatusSubscription, StatusUpdate
 from exchange.feeds.subscription import EVERY

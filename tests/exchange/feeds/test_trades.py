@@ -16,9 +16,9 @@ from exchange.feeds import trades
 from exchange.feeds.history import History
 from exchange.feeds.index_keys import KEY, SEQ_VALUE, Revision, index_keys
 from exchange.feeds.ports import IndexKeys
+from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.subscription import HistoryGone, SlowReader
 from exchange.feeds.trades import TradeFeed, TradeSubscription, TradeTick, ticks
-from exchange.feeds.turns import Turns
 from exchange.model.batch import EventBatch
 from exchange.model.command import Command
 from exchange.model.enums import ExecType

@@ -11,9 +11,9 @@ from typing import Any, Self
 import grpc
 from grpc import aio
 
-from cli import pki
+from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as orders
-from exchange.config import TlsConfig
+from exchange.config.node_config import TlsConfig
 from tests.exchange.gateway.venue import Venue, limit
 
 OWN_CONNECTION = [

@@ -16,7 +16,7 @@ from exchange.api.v1 import admin_service_pb2 as admin
 from exchange.api.v1 import cluster_service_pb2 as cluster
 from exchange.api.v1 import market_data_service_pb2 as market_data
 from exchange.api.v1 import order_service_pb2 as orders
-from exchange.config import AuthConfig, TlsConfig
+from exchange.config.node_config import AuthConfig, TlsConfig
 from exchange.errors import ClientFault, OperatorFault
 from exchange.gateway.access.auth import (
     CertificateAuthenticator,

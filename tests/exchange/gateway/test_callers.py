@@ -18,7 +18,7 @@ from exchange.api.v1 import market_data_service_pb2 as market_data
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1 import order_service_pb2_grpc
 from exchange.api.v1 import risk_service_pb2 as risk
-from exchange.config import LimitsConfig
+from exchange.config.node_config import LimitsConfig
 from exchange.engine.port import Engine
 from exchange.errors import Overloaded
 from exchange.gateway.access import callers

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from grpc import aio
 
-from cli import pki
-from exchange import watched_files
+from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as orders
+from exchange.config import watched_files
 from tests.exchange.gateway.credential_desk import CredentialDesk
 from tests.exchange.gateway.venue import until
 

@@ -13,7 +13,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from exchange.api.v1 import cluster_service_pb2 as cluster
 from exchange.api.v1 import market_data_service_pb2 as market
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.market.leadership import CUT_OFF_S
+from exchange.node.market.leadership import CUT_OFF_S
 from replication.log_view import LogView
 from tests.exchange.gateway.venue import M1, Venue, limit, refused
 

@@ -9,7 +9,7 @@ from exchange.api.v1 import cluster_service_pb2 as cluster
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.api.v1 import reference_data_service_pb2 as reference
-from exchange.feeds import turns
+from exchange.feeds import read_scheduler
 from exchange.gateway.session.codec_choice import BUILT_CODECS
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, refused
 
@@ -106,7 +106,7 @@ async def test_a_long_search_in_the_past_tells_how_far_it_is(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A client takes a silent stream for lost, and would begin again where it began."""
-    monkeypatch.setattr(turns, "SLICE_S", 0.0)
+    monkeypatch.setattr(read_scheduler, "SLICE_S", 0.0)
     monkeypatch.setattr("tests.exchange.gateway.venue.HEARTBEAT_S", 1e-6)
     async with Venue() as venue:
         for number in range(20):

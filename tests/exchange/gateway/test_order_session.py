@@ -11,7 +11,7 @@ from grpc import aio
 from exchange.api.v1 import common_pb2, order_service_pb2_grpc
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.risk_service_pb2 import EmergencyCloseRequest
-from exchange.config import LimitsConfig
+from exchange.config.node_config import LimitsConfig
 from exchange.errors import ExchangeError, NotServing, Overloaded
 from exchange.gateway import server
 from exchange.gateway.session import order_session

@@ -11,7 +11,7 @@ from grpc import aio
 
 from exchange.api.v1 import cluster_service_pb2
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.config import AuthConfig
+from exchange.config.node_config import AuthConfig
 from exchange.gateway.server import MARKET_MODULES
 from tests.exchange.gateway.venue import M1, M2, Venue, refusal
 

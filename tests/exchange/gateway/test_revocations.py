@@ -13,9 +13,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from cli import pki
+from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as orders
-from exchange.config import AuthConfig, LimitsConfig, TlsConfig
+from exchange.config.node_config import AuthConfig, LimitsConfig, TlsConfig
 from exchange.errors import ClientFault, OperatorFault
 from exchange.gateway.access.auth import CertificateAuthenticator
 from exchange.gateway.access.principal import Principal

@@ -20,10 +20,10 @@ from exchange.api.v1 import (
 )
 from exchange.api.v1 import market_data_service_pb2 as market_data
 from exchange.api.v1 import order_service_pb2 as orders
-from exchange.cluster.arbiter_core import ArbiterCore
-from exchange.config import LimitsConfig, NodeConfig
+from exchange.config.node_config import LimitsConfig, NodeConfig
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.gateway.server import GatewayServer
+from exchange.node.cluster.arbiter_core import ArbiterCore
 from tests.exchange.gateway.venue import M1, Venue, limit, refused, until
 
 SERVICES = [

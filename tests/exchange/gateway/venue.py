@@ -30,16 +30,16 @@ from exchange.api.v1 import (
     risk_service_pb2_grpc,
 )
 from exchange.api.v1 import order_service_pb2 as orders
-from exchange.config import AuthConfig, LimitsConfig, NodeConfig, TlsConfig
+from exchange.config.node_config import AuthConfig, LimitsConfig, NodeConfig, TlsConfig
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.feeds.history import History
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ports import NodeStatus, SnapshotResult
 from exchange.gateway.server import GatewayServer
-from exchange.market.alarms import Alarms
-from exchange.market.core import Identity, MarketCore, Parts
-from exchange.market.snapshot_pace import SnapshotPace
+from exchange.node.market.alarms import Alarms
+from exchange.node.market.core import Identity, MarketCore, Parts
+from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.sequencer.clock import SystemClock
 from exchange.sequencer.sequencer import Bounds
 from replication.local_log import LocalLog

@@ -8,8 +8,8 @@ import pytest
 
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE, DepthView, PositionView
+from exchange.engine.reference.control.timers import Timers
 from exchange.engine.reference.engine import ReferenceEngine
-from exchange.engine.reference.timers import Timers
 from exchange.model.command import CreateMember
 from exchange.scenario import MalformedScenario, parse, run, venue
 from exchange.scenario.faults import StatementFault

@@ -11,10 +11,10 @@ from exchange.model.layout import LIST_MAX
 from exchange.model.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.schedule.document import JSON, TOML, document_of, read_document, write_document
 from exchange.schedule.faults import ScheduleFault
-from exchange.schedule.judgement import judge, planned_phase, still_to_come
 from exchange.schedule.moments import parse_moment
 from exchange.schedule.sessions import read_sessions
 from exchange.schedule.templates import DAY_TEMPLATES, Plan, plan_days
+from exchange.schedule.validation import judge, planned_phase, still_to_come
 
 NEW_YORK = "America/New_York"
 HEAD = 'format = 1\nzone = "America/New_York"\n'

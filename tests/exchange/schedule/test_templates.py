@@ -19,10 +19,10 @@ from exchange.model.enums import BreakerScope, Phase
 from exchange.model.event import PhaseChanged, TradingDayChanged
 from exchange.model.trading_rules import MINUTE_NS, DayEnd, default_rules
 from exchange.schedule.faults import ScheduleFault
-from exchange.schedule.judgement import judge
 from exchange.schedule.moments import parse_moment, show_moment
 from exchange.schedule.sessions import CalendarSessions, read_sessions
 from exchange.schedule.templates import DAY_TEMPLATES, DayTemplate, Plan, plan_always, plan_days
+from exchange.schedule.validation import judge
 from tests.recorder import ABC, Recorder
 
 EQUITY = DAY_TEMPLATES["equity"]

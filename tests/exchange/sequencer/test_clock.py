@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from exchange.config import ChaosConfig, NodeConfig
-from exchange.market.host import clock_of
+from exchange.config.node_config import ChaosConfig, NodeConfig
+from exchange.node.market.host import clock_of
 from exchange.sequencer.clock import FOLLOW_NS, STEP_NS, BentClock, SystemClock
 
 HOUR_NS = 3_600_000_000_000

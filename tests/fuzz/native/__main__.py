@@ -62,7 +62,8 @@ def build(compiler: str, target: str) -> Path:
     """The program of a target; built only when a source is newer."""
     source = HERE / f"{SOURCE[target]}_target.cpp"
     rooms = [ROOT / "exchange" / room / "native/src" for room in ("engine", "gateway")]
-    sources = [source, *rooms[0].glob("*"), *rooms[1].glob("*")]
+    rooms.append(ROOT / "exchange/include")
+    sources = [source, *(path for room in rooms for path in room.rglob("*.?pp"))]
     newest = max(path.stat().st_mtime for path in sources)
     built = BUILT / f"{SOURCE[target]}_target"
     if not built.exists() or built.stat().st_mtime < newest:

@@ -6,7 +6,7 @@
 #include <Python.h>
 
 #include "arithmetic.hpp"
-#include "capture_object.hpp"
+#include "snapshot/capture_object.hpp"
 #include "queries.hpp"
 
 #ifndef SOURCES_ID

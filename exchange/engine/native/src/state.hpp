@@ -9,9 +9,9 @@
 #include <memory>
 #include <set>
 
-#include "stakes.hpp"
-#include "timers.hpp"
-#include "trade_log.hpp"
+#include "risk/valuation_cache.hpp"
+#include "control/timers.hpp"
+#include "book/trade_log.hpp"
 #include "xxh3.hpp"
 
 namespace lockstep {

@@ -4,7 +4,7 @@
 #include <random>
 #include <unordered_map>
 
-#include "name_table.hpp"
+#include "orders/client_id_table.hpp"
 
 namespace {
 

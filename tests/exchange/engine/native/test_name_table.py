@@ -18,7 +18,14 @@ CHECK = Path(__file__).with_name("name_table_check.cpp")
 def test_every_name_is_found_also_where_a_member_makes_hashes_meet(tmp_path: Path) -> None:
     """R10.1: a used cl_ord_id is known for the whole day."""
     program = tmp_path / "check"
-    flags = ("-std=c++20", "-O1", "-Wall", "-Werror", f"-I{SOURCES}")
+    flags = (
+        "-std=c++20",
+        "-O1",
+        "-Wall",
+        "-Werror",
+        f"-I{SOURCES}",
+        f"-I{SOURCES.parents[2]}/include",
+    )
     subprocess.run(["g++", *flags, CHECK, "-o", program], check=True)
     done = subprocess.run([program], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (0, "")

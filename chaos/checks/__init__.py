@@ -1,0 +1,1 @@
+"""The history checker and its independent replay of the log."""

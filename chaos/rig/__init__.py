@@ -1,0 +1,1 @@
+"""Processes, networks and disks for a cluster under test."""

@@ -1,0 +1,1 @@
+"""Complete chaos runs and their reports."""

@@ -1,0 +1,1 @@
+"""Commands for members, accounts, money and risk limits."""

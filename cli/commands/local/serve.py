@@ -1,0 +1,73 @@
+"""`exchange serve`: one node in the foreground, as its configuration file says."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from cli.framework import exit_codes
+
+if TYPE_CHECKING:
+    from exchange.node.composition import AnyNode
+
+TRANSPORT = "-event_engine_listener"
+"""Experiments of gRPC's core. Without this one a server reads its sockets on the thread that hands
+the messages over, not on others: two thread switches less an order. Read when grpc is imported; an
+operator's own GRPC_EXPERIMENTS counts."""
+
+VERBOSITY = "NONE"
+"""Of gRPC's core, likewise. Else it tells of each handshake that fails and of each wrong header:
+anybody who reaches the port could fill the disk with the node's log."""
+
+LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
+
+
+@click.command("serve")
+@click.option(
+    "--config",
+    "config_path",
+    required=True,
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="TOML file of the node.",
+)
+def serve_command(config_path: Path) -> None:
+    """Run one node in the foreground until SIGINT or SIGTERM.
+
+    One line on stdout tells the endpoint once the node serves; the log goes to stderr.
+
+    \b
+    Example:
+      exchange serve --config node.toml
+    """
+    os.environ.setdefault("GRPC_EXPERIMENTS", TRANSPORT)
+    os.environ.setdefault("GRPC_VERBOSITY", VERBOSITY)
+
+    from cli.local.local_exchange import forget_endpoint, write_endpoint
+    from exchange.config.node_config import load_config
+    from exchange.errors import OperatorFault
+    from exchange.node.composition import serve
+
+    logging.basicConfig(level=logging.INFO, format=LOG_FORMAT, stream=sys.stderr)
+    try:
+        config = load_config(config_path)
+    except OperatorFault as error:
+        click.echo(f"exchange: {error}", err=True)
+        sys.exit(exit_codes.USAGE)
+    data = Path(config.data_dir)
+    served = False
+
+    def on_started(node: AnyNode) -> None:
+        nonlocal served
+        served = True
+        write_endpoint(data, node.endpoint)
+        click.echo(f"serving {node.endpoint}")
+
+    code = serve(config, on_started)
+    if served:
+        forget_endpoint(data)
+    sys.exit(code)

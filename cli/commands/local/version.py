@@ -1,0 +1,47 @@
+"""`exctl version`: what runs here and there."""
+
+from __future__ import annotations
+
+import click
+
+from cli.framework.output import warn
+from cli.framework.verb import App, Verb, with_app
+
+
+@click.command("version", cls=Verb)
+@with_app
+def version(app: App) -> None:
+    """Show this program's version and what is built here, and what the exchange runs.
+
+    Of a cluster it tells the node that takes orders. Exit status 0 also when no node answers: then
+    only this program's version is known.
+
+    \b
+    Example:
+      exctl version -o json
+    """
+    import platform
+    import sysconfig
+
+    from cli.inspection.cluster_view import ask_all
+    from exchange import __version__
+    from exchange.model.built_from import why_absent
+
+    view = app.drive(lambda: ask_all(app.connection))
+    node = view.foremost
+    if node is None:
+        for error in view.errors.values():
+            warn(f"{error.reason}: {error.message}")
+    told: dict[str, object] = {
+        "version": __version__,
+        "python": platform.python_version(),
+        "abi": sysconfig.get_config_var("SOABI"),
+        "native_engine": why_absent("exchange.engine.native._core") or "built",
+        "native_codec": why_absent("exchange.gateway.native._codec") or "built",
+        "engine": node.engine if node else None,
+        "codec": node.codec if node else None,
+        "server_version": node.version if node else None,
+        "node": node.name if node else None,
+        "durability": node.durability if node else None,
+    }
+    app.output.record(told, told)

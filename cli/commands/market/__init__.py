@@ -1,0 +1,1 @@
+"""Commands for instruments, phases, schedules and halts."""

@@ -1,0 +1,1 @@
+"""Commands for clusters and data directories."""

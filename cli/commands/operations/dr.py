@@ -1,0 +1,157 @@
+"""`exctl dr`: the node in the other place: how far it is, whether it could lead, making it lead."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING
+
+from cli.commands.operations.status import ask_nodes, register_cells
+from cli.framework import exit_codes
+from cli.framework.confirm import confirm
+from cli.framework.output import warn
+from cli.framework.verb import App, Verb, code_of, noun, reason_option, tell, with_app, yes_option
+from exchange.model.units import NEVER_MS
+
+if TYPE_CHECKING:
+    from cli.inspection.cluster_view import ClusterView
+    from exchange.client.messages import GetDrStatusResponse, PromoteDrResponse, TestDrResponse
+
+dr = noun("dr", "The disaster recovery node: status, test, promote.")
+
+
+@dr.command("status", cls=Verb)
+@with_app
+def status(app: App) -> None:
+    """Show how far the dr node is, and what its promotion would lose now.
+
+    The dr node is asked itself; if it does not answer, the others tell what they know.
+
+    \b
+    Example:
+      exctl dr status
+    """
+    told = _dr_status(app, ask_nodes(app))
+    app.output.record(told, _cells(told))
+
+
+@dr.command("test", cls=Verb)
+@with_app
+def test(app: App) -> None:
+    """Check whether the dr node is ready as a spare, and would be promoted now; changes nothing.
+
+    Exit status 5 if it is not ready. The last line is no fault: while the primary lives, `dr
+    promote` is refused.
+
+    \b
+    Example:
+      exctl dr test
+    """
+    view = ask_nodes(app)
+    endpoint = _dr_endpoint(view)
+
+    async def ask() -> TestDrResponse:
+        async with app.connection.client(endpoint=endpoint, serving_only=False) as client:
+            return await client.test_dr()
+
+    told = app.drive(ask)
+    if why_not := _who_trades(view, endpoint):
+        told.promotion.passed, told.promotion.text = False, why_not
+    is_ready = all(check.passed for check in told.checks)
+    rows = [
+        {"check": c.name, "passed": "yes" if c.passed else "NO", "text": c.text}
+        for c in (*told.checks, told.promotion)
+    ]
+    app.output.items("checks", rows)
+    sys.exit(exit_codes.OK if is_ready else exit_codes.UNHEALTHY)
+
+
+@dr.command("promote", cls=Verb)
+@reason_option
+@yes_option
+@with_app
+def promote(app: App, reason: str, yes: bool) -> None:
+    """Make the dr node the primary of a new generation, when the others are lost.
+
+    What the old primary acknowledged and the dr node has not is lost: the bound is printed first.
+    Nodes of the old generation refuse to serve once they hear of it. A primary that is only cut off
+    takes orders beside the new one: see that it is off (cli/README.md, failing back).
+
+    \b
+    Example:
+      exctl dr promote --reason "data centre lost"
+    """
+    from cli.inspection.cluster_view import TWO_MARKETS
+
+    view = ask_nodes(app)
+    endpoint = _dr_endpoint(view)
+    if endpoint in view.errors:
+        tell(view.errors[endpoint])
+        sys.exit(code_of(view.errors[endpoint]))
+    if why_not := _who_trades(view, endpoint):
+        warn(f"PRIMARY_IS_ALIVE: {why_not}")
+        sys.exit(exit_codes.REFUSED)
+    told = _dr_status(app, view)
+    warn(f"{told.node} holds the log up to entry {told.durable_seq}")
+    if silent := sorted(view.errors):
+        warn(f"no answer from {', '.join(silent)}: if they run and are only cut off, {TWO_MARKETS}")
+    confirm(f"lost by promoting it: {told.loss_bound}", told.node, yes=yes)
+
+    async def ask() -> PromoteDrResponse:
+        async with app.connection.client(endpoint=endpoint, serving_only=False) as client:
+            return await client.promote_dr(accepted_log_index=told.durable_seq, reason=reason)
+
+    done = app.drive(ask)
+    app.output.record(done, {"log index": done.log_index, **register_cells(done.register)})
+    warn(
+        f"{told.node} has the only copy of the log. How the old nodes become copies of it, and how "
+        'they lead again: cli/README.md, "Losing a site, and failing back"; generation = '
+        f"{done.register.generation}"
+    )
+
+
+# The dr node may be cut off from the one that is seen from here.
+def _who_trades(view: ClusterView, dr_endpoint: str) -> str:
+    found = (node for node in view.leading if node.endpoint != dr_endpoint)
+    return next(
+        (f"{node.name} takes orders at {node.endpoint}; stop it first" for node in found), ""
+    )
+
+
+def _dr_endpoint(view: ClusterView) -> str:
+    for node in view.nodes:
+        if node.kind == "dr":
+            return node.endpoint
+    warn("NOT_A_CLUSTER: no node tells of a dr node; name its endpoint with --endpoints")
+    sys.exit(exit_codes.REFUSED)
+
+
+def _dr_status(app: App, view: ClusterView) -> GetDrStatusResponse:
+    endpoint = _dr_endpoint(view)
+    silent = endpoint in view.errors
+
+    async def ask() -> GetDrStatusResponse:
+        where = (view.who_steers or None) if silent else endpoint
+        async with app.connection.client(endpoint=where, serving_only=False) as client:
+            return await client.dr_status()
+
+    if silent:
+        warn(f"the dr node does not answer at {endpoint}; this is what the others know")
+    return app.drive(ask)
+
+
+def _cells(told: GetDrStatusResponse) -> dict[str, object]:
+    behind = f"{told.lag_entries} entries, {told.lag_bytes} bytes, {told.lag_ms:.1f} ms"
+    is_own = told.header.node == told.node
+    heard = f"{told.silent_ms} ms ago" if told.silent_ms < NEVER_MS else "not since its start"
+    return {
+        "node": told.node,
+        "endpoint": told.endpoint,
+        "generation": told.generation,
+        "connected": "yes" if told.connected else "NO",
+        "durable": told.durable_seq or None,
+        "applied": told.applied_seq or None,
+        "committed": told.committed_seq,
+        "behind": behind if told.durable_seq else None,
+        "heard from the primary" if is_own else f"heard by {told.header.node}": heard,
+        "promotion loses": told.loss_bound,
+    }

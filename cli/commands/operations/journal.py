@@ -1,0 +1,297 @@
+"""`exctl journal`: the log of a data directory, offline."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from cli.framework import exit_codes
+from cli.framework.confirm import confirm
+from cli.framework.output import warn
+from cli.framework.verb import App, Verb, noun, with_app
+from cli.inspection.offline import data_option, journal_of, told
+
+if TYPE_CHECKING:
+    from storage.data_directory import DataDirectory
+    from storage.verify import VerifyReport
+
+LOG_INDEX_MAX = (1 << 63) - 1
+
+journal = noun("journal", "The log of a data directory, offline: verify, dump, prune, upgrade.")
+
+
+@journal.command("verify", cls=Verb)
+@data_option
+@click.option("--quiet", is_flag=True, help="No progress.")
+@with_app
+def verify(app: App, data: Path, quiet: bool) -> None:
+    """Check every byte of a data directory: log, snapshots, events, quarantine, archive, register.
+
+    Works while the node runs and changes nothing. Exit status 5 if something is damaged; each
+    damaged place is named.
+
+    \b
+    Examples:
+      exctl journal verify --data ./var/data/nodes/n1/data
+      exctl -o json journal verify --data ./var/data/nodes/n1/data
+    """
+    from cli.inspection.register_check import is_arbiter, of_arbiter, with_register
+    from storage.verify import verify as check
+
+    def progress(stage: str, done: int, total: int) -> None:
+        click.echo(f"\r{stage}: {done} of {total} ", err=True, nl=False)
+
+    show_progress = not quiet and sys.stderr.isatty()
+    if is_arbiter(data):
+        report = of_arbiter(data)
+    else:
+        with told(data):
+            report = with_register(check(data, progress=progress if show_progress else None))
+    if show_progress:
+        click.echo(err=True)
+    write_report(app, report)
+    sys.exit(exit_codes.OK if report.ok else exit_codes.UNHEALTHY)
+
+
+def write_report(app: App, report: VerifyReport) -> None:
+    """What the check found."""
+    from dataclasses import asdict
+
+    facts: dict[str, Any] = {
+        "path": str(report.path),
+        "ok": report.ok,
+        "faults": [asdict(fault) for fault in report.faults],
+        "notes": list(report.notes),
+        "skipped": list(report.skipped),
+        "facts": report.facts,
+    }
+    cells: dict[str, object] = {"path": report.path, **report.facts}
+    for fault in report.faults:
+        warn(f"damaged: {fault}")
+    for note in report.notes:
+        warn(note)
+    if report.skipped:
+        warn(f"not checked, because what is beneath is damaged: {', '.join(report.skipped)}")
+    cells["verdict"] = "sound" if report.ok else f"DAMAGED: {len(report.faults)} faults"
+    app.output.record(facts, cells)
+
+
+@journal.command("dump", cls=Verb)
+@click.argument("files", nargs=-1, type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@data_option
+@click.option("--from", "first", type=click.IntRange(1), help="First log index.")
+@click.option("--to", "last", type=click.IntRange(1), help="Last log index, inclusive.")
+@with_app
+def dump(
+    app: App, files: tuple[Path, ...], data: Path, first: int | None, last: int | None
+) -> None:
+    """Print the entries of the log, a line a command; -o jsonl gives an object a line.
+
+    Begins in the archive of the data directory, where there is one. FILES are read instead of it:
+    parts of a log from an archive or a quarantine, wherever they are now.
+
+    Works while the node runs. Exit status 5 at the first damaged entry, which is named.
+
+    \b
+    Examples:
+      exctl journal dump --data ./var/data/nodes/n1/data --from 100 --to 120
+      exctl -o jsonl journal dump --data ./var/data/nodes/n1/data
+      exctl journal dump /mnt/archive/log-1-96000.gz
+    """
+    start, stop = first or 1, (last or LOG_INDEX_MAX) + 1
+    if files:
+        _write_entries(app, _entries_of(files, start, stop))
+        return
+    from storage.archive import scan_all
+    from storage.data_directory import archive_path
+
+    with journal_of(data) as log:
+        stop = min(stop, log.last_index + 1)
+        _write_entries(app, _whole(scan_all(log, archive_path(data), start, stop), start))
+
+
+@journal.command("prune", cls=Verb)
+@data_option
+@click.option("--days", type=click.IntRange(1), help="Keep so many days before the newest entry.")
+@click.option("--dry-run", is_flag=True, help="Only say what would go.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@with_app
+def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> None:
+    """Move the oldest entries of the log to the archive, and give their room back to the disk.
+
+    Without --days everything goes that no snapshot needs. The entries are in DATA/archive before
+    they leave the log; move those files where there is room, or link the directory there. Events of
+    these entries can no longer be asked for. The node must be stopped; one that runs does this by
+    itself with [retention] in its configuration.
+
+    \b
+    Examples:
+      exctl journal prune --data ./var/data/nodes/n1/data --dry-run
+      exctl journal prune --data ./var/data/nodes/n1/data --days 30 --yes
+    """
+    from exchange.config.node_config import RetentionConfig
+    from exchange.node.data.retention import first_kept, first_needed
+    from storage.archive import prune as remove
+    from storage.data_directory import DataDirectory
+
+    with told(data), DataDirectory.open(data, create=False) as opened:
+        first, last = opened.journal.first_index, opened.journal.last_index
+        if days is None:
+            kept = first_needed(opened)
+        else:
+            kept = first_kept(opened, RetentionConfig(days=days))
+        went = kept - first
+        if not opened.snapshots.oldest_index:
+            warn("nothing can go before there is a snapshot: `exctl snapshot create` on the node")
+        if went and not dry_run:
+            impact = f"moves entries {first} to {kept - 1} of {data} to {opened.archive_path}"
+            confirm(impact, data.resolve().name, yes=yes)
+            for _ in remove(opened, kept):
+                _give_back(opened)
+        facts = {"data": str(data), "entries": went, "first_index": kept, "last_index": last}
+    verb = "would go" if dry_run else "archived"
+    app.output.record(
+        {**facts, "dry_run": dry_run}, {verb: f"{went} entries", "kept": f"{kept} to {last}"}
+    )
+
+
+@journal.command("upgrade", cls=Verb)
+@data_option
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@with_app
+def upgrade(app: App, data: Path, yes: bool) -> None:
+    """Let a log that was written under other rules go on under those of this program.
+
+    Members, orders, positions and money stay as they are. The newest snapshot must be of the last
+    entry: with the program that wrote the log, and nobody trading, `exctl snapshot create` on the
+    node, then stop it. Its entries go to DATA/archive. All nodes of a cluster need it.
+
+    \b
+    Examples:
+      exctl journal upgrade --data ./var/data/nodes/n1/data
+    """
+    from exchange.model.engine_version import ENGINE_VERSION
+    from exchange.node.data.open_data import has_own_rules
+    from exchange.node.data.rules_migration import upgrade as go_on
+    from storage.data_directory import DataDirectory
+
+    impact = f"the log of {data} begins anew behind its last entry; older programs refuse it then"
+    with told(data), DataDirectory.open(data, create=False) as opened:
+        if not has_own_rules(opened):
+            confirm(impact, data.resolve().name, yes=yes)
+        done = go_on(opened)
+        last = opened.journal.last_index
+    facts = {
+        "data": str(data),
+        "former_engine_version": done.former_version,
+        "engine_version": str(ENGINE_VERSION),
+        "entries": done.entries,
+        "last_index": last,
+    }
+    rules = f"{done.former_version or 'unknown'} -> {ENGINE_VERSION}"
+    cells = {"rules": rules, "archived": f"{done.entries} entries", "goes on after": last}
+    app.output.record(facts, cells)
+
+
+@journal.command("rebuild-index", cls=Verb)
+@data_option
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@with_app
+def rebuild_index(app: App, data: Path, yes: bool) -> None:
+    """Set a damaged index aside, so that the next start makes it anew from the log.
+
+    The index holds snapshots and events for queries; all of it is derived from the log. Nothing is
+    deleted: the old index stays beside the new one. The node must be stopped, and the log must
+    still begin at entry 1. The next start replays the whole log.
+
+    \b
+    Examples:
+      exctl journal rebuild-index --data ./var/data/nodes/n1/data
+    """
+    from storage.index_reset import reset_index
+
+    impact = f"sets the index of {data} aside; the next start replays the log"
+    with told(data):
+        confirm(impact, data.resolve().name, yes=yes)
+        aside = reset_index(data)
+    app.output.record({"data": str(data), "set_aside": str(aside)}, {"set aside": aside})
+
+
+def _give_back(opened: DataDirectory) -> None:
+    try:
+        opened.give_back()
+    except OSError as error:
+        warn(f"new entries use the room that is free now; the disk does not get it back: {error}")
+
+
+def _entries_of(files: Sequence[Path], start: int, stop: int) -> Iterator[tuple[int, bytes]]:
+    """Entries of single files, in the order in which they were named."""
+    from storage.errors import CorruptionError
+    from storage.segment import read_segment
+
+    for file in files:
+        try:
+            entries = read_segment(file).entries
+        except CorruptionError as error:
+            warn(f"damaged: {error}")
+            sys.exit(exit_codes.UNHEALTHY)
+        yield from ((index, raw) for index, raw in entries if start <= index < stop)
+
+
+def _whole(entries: Iterable[tuple[int, bytes]], start: int) -> Iterator[tuple[int, bytes]]:
+    """The same entries; says where some are missing."""
+    for index, raw in entries:
+        if index != start:
+            warn(f"entries {start} to {index - 1} are not here: neither in the log nor its archive")
+        yield index, raw
+        start = index + 1
+
+
+def _write_entries(app: App, entries: Iterable[tuple[int, bytes]]) -> None:
+    if app.output.form == "json":
+        rows = [row for index, raw in entries for row in _rows(index, raw)]
+        app.output.record({"commands": rows}, {})
+        return
+    for index, raw in entries:
+        for row in _rows(index, raw):
+            app.output.item(row, _line(row))
+
+
+def _rows(index: int, raw: bytes) -> Iterator[dict[str, Any]]:
+    """One row a command; one without a command for an entry that only moves time."""
+    import msgspec
+
+    from exchange.model.codec import command_records, decode_command, decode_entry_head
+    from exchange.model.command import CommandKind
+    from exchange.model.layout import CodecError
+
+    try:
+        head = decode_entry_head(raw)
+        records = command_records(raw)
+    except CodecError as error:
+        warn(f"damaged: log index {index}: {error}")
+        sys.exit(exit_codes.UNHEALTHY)
+    place = {"log_index": index, "epoch": head.epoch, "ts_ns": str(head.ts_ns)}
+    if not records:
+        yield {**place, "command_no": None, "kind": "TIME_ONLY"}
+    for number, record in enumerate(records):
+        row = {**place, "command_no": number, "session_id": record.session_id}
+        try:
+            command = decode_command(record)
+        except CodecError as error:
+            yield {**row, "kind": record.kind, "undecodable": str(error)}
+            continue
+        content = msgspec.to_builtins(command, str_keys=True)
+        yield {**row, "kind": CommandKind(record.kind).name, "command": content}
+
+
+def _line(row: dict[str, Any]) -> str:
+    content = row.get("command", {})
+    rest = " ".join(f"{name}={value}" for name, value in content.items())
+    if "undecodable" in row:
+        rest = row["undecodable"]
+    return f"{row['log_index']}.{row['command_no']} {row['ts_ns']} {row['kind']} {rest}".rstrip()

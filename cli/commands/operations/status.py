@@ -1,0 +1,161 @@
+"""`exctl status`: the nodes at a glance."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import click
+
+from cli.framework import exit_codes
+from cli.framework.output import warn
+from cli.framework.verb import App, Verb, code_of, tell, with_app
+
+if TYPE_CHECKING:
+    from cli.inspection.cluster_view import ClusterView
+    from exchange.client.messages import NodeStatus, Register
+
+DIGEST_CHARS = 8
+GIB, MIB, KIB = 1 << 30, 1 << 20, 1 << 10
+
+
+def _own(cell: Callable[[NodeStatus], object]) -> Callable[[NodeStatus], object]:
+    """What only the node itself can tell; others' rows about it have no version either."""
+    return lambda node: cell(node) if node.version else None
+
+
+CELLS: dict[str, Callable[[NodeStatus], object]] = {
+    "node": lambda node: node.name,
+    "role": lambda node: node.role,
+    "endpoint": lambda node: node.endpoint,
+    "pid": lambda node: node.pid or None,
+    "healthy": lambda node: "yes" if node.healthy else "NO",
+    "epoch": lambda node: node.epoch if node.pid else None,
+    "durable": lambda node: node.durable_seq or None,
+    "lag ms": lambda node: round(node.lag_ms, 1) if node.pid and node.durable_seq else None,
+    "in sync": lambda node: "yes" if node.in_sync else "",
+    "committed": _own(lambda node: node.committed_seq or None),
+    "applied": lambda node: node.applied_seq or None,
+    "digest": lambda node: node.digest[:DIGEST_CHARS],
+    "behind": lambda node: node.lag_entries if node.pid and node.durable_seq else None,
+    "memory": _own(lambda node: f"{node.memory_bytes // MIB} MiB"),
+    "queued": _own(lambda node: f"{node.queued_bytes // KIB} KiB"),
+    "disk free": _own(lambda node: f"{node.disk_free_bytes / GIB:.1f} GiB"),
+    "day": lambda node: node.trading_day,
+    "open orders": lambda node: None if node.kind == "arbiter" else node.open_orders,
+    "pending": lambda node: node.pending_commands,
+    "readers": lambda node: node.subscribers,
+    "version": lambda node: node.version,
+    "engine": lambda node: node.engine,
+}
+"""What stands in a column; None = not known."""
+
+_HEAD = dict.fromkeys(("node", "role", "endpoint", "pid", "healthy", "epoch", "durable"), False)
+_REST = ("committed", "applied", "digest", "behind", "memory", "queued", "disk free", "version")
+CLUSTER = {**_HEAD, "lag ms": False, "in sync": True, **dict.fromkeys(_REST, True)}
+_REST_OF_ONE = ("applied", "day", "pending", "readers", "disk free", "version", "engine")
+SINGLE = {**_HEAD, "open orders": False, **dict.fromkeys(_REST_OF_ONE, True)}
+"""Columns in their order; True = only with --wide. The others fit a terminal of 80 characters."""
+
+wide_option = click.option("--wide", is_flag=True, help="All columns.")
+
+
+@click.command("status", cls=Verb)
+@click.option("--watch", is_flag=True, help="Again every --every seconds, until Ctrl-C.")
+@click.option("--every", type=click.FloatRange(0.1), default=1.0, show_default=True)
+@wide_option
+@with_app
+def status(app: App, watch: bool, every: float, wide: bool) -> None:
+    """Show the nodes. Each endpoint is asked, also one that does not serve orders.
+
+    A cell is empty where nobody who answers knows the value.
+
+    Exit status 5 if an alarm is raised or an endpoint does not answer, 3 if none does.
+
+    \b
+    Examples:
+      exctl status
+      exctl status --wide
+      exctl -o json status
+      exctl status --watch
+    """
+    from cli.inspection.cluster_view import ask_all
+
+    while True:
+        view = app.drive(lambda: ask_all(app.connection))
+        if watch and app.output.is_table:
+            click.clear()
+        code = show(app, view, wide=wide)
+        if not watch:
+            sys.exit(code)
+        time.sleep(every)
+
+
+def ask_nodes(app: App) -> ClusterView:
+    """What the endpoints say; ends the command with the errors where none answers."""
+    from cli.inspection.cluster_view import ask_all
+
+    view = app.drive(lambda: ask_all(app.connection))
+    if not view.answers:
+        sys.exit(_tell_errors(view))
+    return view
+
+
+def _tell_errors(view: ClusterView) -> int:
+    for error in view.errors.values():
+        tell(error)
+    return code_of(next(iter(view.errors.values())))
+
+
+def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
+    """Print what the endpoints said; the exit status."""
+    from exchange.client import as_dict
+
+    if not view.answers:
+        return _tell_errors(view)
+    for endpoint in view.errors:
+        warn(f"no answer from {endpoint}")
+    if app.output.is_table:
+        columns = SINGLE if view.register is None else CLUSTER
+        shown = [name for name, is_wide in columns.items() if wide or not is_wide]
+        app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
+        if view.register is not None:
+            _tell_register(view.register)
+        for node in view.nodes:
+            for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
+                click.echo(f"alarm on {node.name}: {alarm}")
+    else:
+        told = as_dict(view.newest)
+        told["nodes"] = [as_dict(node) for node in view.nodes]
+        told["unreachable"] = sorted(view.errors)
+        app.output.record(told, {})
+    return exit_codes.OK if view.is_healthy else exit_codes.UNHEALTHY
+
+
+def register_cells(register: Register) -> dict[str, object]:
+    """The register for people."""
+    from cli.framework.output import enum_name
+
+    # Version 0: no node that answers has heard of any decision.
+    none = "(none)" if register.version else "(not known)"
+    fenced = ", ".join(f"{name} ({why})" for name, why in sorted(register.fenced.items()))
+    return {
+        "primary": register.primary or none,
+        "epoch": register.epoch or none,
+        "generation": register.generation,
+        "register version": register.version,
+        "in sync": ", ".join(sorted(register.in_sync)) or none,
+        "fenced": fenced or none,
+        "on single copy": enum_name(register, "on_single_copy") if register.version else none,
+        "register": "healthy" if register.healthy else "NO MAJORITY",
+        "voters": register.voters,
+        "voters' leader": register.leader or "(none)",
+    }
+
+
+def _tell_register(register: Register) -> None:
+    cells = register_cells(register)
+    names = ("primary", "epoch", "generation", "in sync", "fenced", "on single copy", "register")
+    click.echo(", ".join(f"{name} {cells[name]}" for name in names))

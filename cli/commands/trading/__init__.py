@@ -1,0 +1,1 @@
+"""Commands for orders, books, trades and positions."""

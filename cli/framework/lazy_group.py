@@ -1,0 +1,94 @@
+"""A group whose commands are imported when they are used, so that `--help` answers at once.
+
+Room: finding commands by name. The summary of each stands in the table of the group, because asking
+the command for it would import everything it needs.
+"""
+
+from __future__ import annotations
+
+import errno
+import importlib
+import os
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+
+from cli.framework import exit_codes
+
+WRITE_ERRORS = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE}
+
+
+class Lazy(NamedTuple):
+    """Where a command is, and what it does in a few words."""
+
+    module: str
+    attribute: str
+    summary: str
+
+
+class LazyGroup(click.Group):
+    """A click group with a table of commands to import on use."""
+
+    def __init__(self, *args: Any, table: Mapping[str, Lazy], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._table = table
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Names in the order of the table."""
+        return list(self._table)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """The command of that name; None = there is none."""
+        row = self._table.get(cmd_name)
+        if row is None:
+            return None
+        command = getattr(importlib.import_module(row.module), row.attribute)
+        if not isinstance(command, click.Command):
+            raise TypeError(f"{row.module}:{row.attribute} is not a command")
+        return command
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the command; Ctrl-C, also at a prompt, ends it with INTERRUPTED.
+
+        Where an answer cannot be written the status is NOT_WRITTEN, whatever the command did; where
+        nobody wants one (`>&-`) it is the command's own.
+        """
+        if sys.stdout is None:
+            sys.stdout = Path(os.devnull).open("w", encoding="utf-8")  # noqa: SIM115 - to the end
+        try:
+            return super().invoke(ctx)
+        except (KeyboardInterrupt, click.Abort):
+            click.echo(err=True)
+            sys.exit(exit_codes.INTERRUPTED)
+        except OSError as error:
+            if error.filename is not None:  # of a path that was given, with what the system says
+                click.echo(f"{ctx.info_name}: {error.filename}: {error.strerror}", err=True)
+                sys.exit(exit_codes.REFUSED)
+            if error.errno not in WRITE_ERRORS:
+                raise
+            _drop_output()
+            if error.errno != errno.EPIPE:  # `| head` has read what it wanted
+                click.echo(
+                    f"{ctx.info_name}: the answer cannot be written: {error.strerror}; what was "
+                    "asked may have been done",
+                    err=True,
+                )
+            sys.exit(exit_codes.NOT_WRITTEN)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the table without importing anything."""
+        with formatter.section("Commands"):
+            formatter.write_dl([(name, row.summary) for name, row in self._table.items()])
+
+
+def _drop_output() -> None:
+    """Let go what waits for stdout: else the interpreter fails on it at its end."""
+    try:
+        sys.stdout.flush()
+    except OSError:
+        nowhere = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(nowhere, sys.stdout.fileno())
+        os.close(nowhere)

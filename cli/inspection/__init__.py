@@ -1,0 +1,1 @@
+"""Read and compare running nodes and data directories."""

@@ -1,0 +1,45 @@
+"""The offline check of a node's register journal: its vote, and what the cluster decided.
+
+Room: one file of a data directory, read as the node reads it at its start. `storage.verify` checks
+everything else there; a single node has no such file, an arbiter has nothing else.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from exchange.config.cluster_config import REGISTER_FILE
+from replication.raft.records import RecordError, batches, records_of
+from storage.data_directory import environment_paths
+from storage.verify import VerifyReport
+from storage.verify_content import Fault
+
+ACTION = (
+    "Stop the node, move the file away and start the node: it gets its vote back when it is level "
+    "with the others."
+)
+
+
+def is_arbiter(data: Path) -> bool:
+    """Whether the directory holds a vote and no order log."""
+    return (data / REGISTER_FILE).is_file() and not environment_paths(data)[0].exists()
+
+
+def of_arbiter(data: Path) -> VerifyReport:
+    """The report on an arbiter's directory. Raises OSError."""
+    return with_register(VerifyReport(data, (), (), (), {}))
+
+
+def with_register(report: VerifyReport) -> VerifyReport:
+    """The report and what the register's journal adds to it. Raises OSError."""
+    path = report.path / REGISTER_FILE
+    if not path.is_file():
+        return report
+    try:
+        found, _ = batches(path.read_bytes())
+        count = sum(len(list(records_of(body))) for body in found)
+    except RecordError as error:
+        fault = Fault(str(path), "", "", str(error), ACTION)
+        return replace(report, faults=(*report.faults, fault))
+    return replace(report, facts={**report.facts, "register_records": count})

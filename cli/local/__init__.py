@@ -1,0 +1,1 @@
+"""Run an exchange on this machine."""

@@ -1,0 +1,298 @@
+"""The configuration of one node: every bound and every choice, named, with its default.
+
+Room: one frozen `NodeConfig`, read once from TOML. Nothing else in the project reads settings from
+files or the environment. Unknown keys, wrong types and values out of range are refused by name.
+
+    node_name = "n1"
+    data_dir = "/var/lib/lockstep"
+    listen = "127.0.0.1:7001"
+    [auth]
+    mode = "token"
+    token_file = "tokens.toml"
+
+A relative path counts from the directory of the file, so a folder that holds both can be moved.
+"""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+from typing import Annotated, Literal, TypeVar
+
+import msgspec
+
+from exchange.config.address import is_loopback, parse_address
+from exchange.config.cluster_config import NODE_NAME, ClusterConfig, check_cluster
+from exchange.config.config_keys import refuse_unknown_keys
+from exchange.errors import OperatorFault
+from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
+
+MEMBER_RATE = 10_000
+"""Far above what members need, and an hour of it still fits into the memory of a node."""
+
+Positive = Annotated[int, msgspec.Meta(ge=1)]
+Part = TypeVar("Part", bound=msgspec.Struct)
+
+
+class AuthConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Who may call.
+
+    `open`: callers name their member in metadata and are believed; loopback only. `token`: bearer
+    tokens from `token_file`. With `tls.client_ca_file` a client certificate names its principal.
+    """
+
+    mode: Literal["open", "token"] = "open"
+    token_file: str = ""
+
+
+class TlsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """PEM files of the server; empty = no TLS, which only loopback allows.
+
+    A running node takes over what changes in them.
+
+    Attributes:
+        client_ca_file: authorities of the certificates that clients must show; "" = none.
+        client_crl_file: lists of those that were revoked, signed by these authorities; "" = none.
+    """
+
+    certificate_file: str = ""
+    key_file: str = ""
+    client_ca_file: str = ""
+    client_crl_file: str = ""
+
+
+class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Bounds; what happens at each stands beside it.
+
+    Attributes:
+        entry_commands, entry_bytes: of one log entry; the next one takes the rest.
+        pending_commands, pending_bytes: admitted, not answered; then RESOURCE_EXHAUSTED.
+        message_bytes: of one gRPC message; larger ones are refused by the transport.
+        session_commands: commands in one OrderSession message; then INVALID_ARGUMENT.
+        deadline_s_max: a unary call without or with a longer deadline gets this one.
+        disk_reserve_bytes: below this much free disk only what lowers risk is admitted.
+        calls: calls and streams that are open; then RESOURCE_EXHAUSTED, but not for operators.
+        caller_calls: those of one member, or of one host that names nobody.
+        connection_calls: those of one connection, where `auth.mode` is token and clients show no
+            certificates; further ones wait in the client, or are reset.
+        stranger_rate: calls a second of all who show no valid credentials; further ones wait for
+            their turn. 0 = any number.
+        member_rate: commands a second of one member, cancels too; then RESOURCE_EXHAUSTED. 0 = any
+            number. Not given: 10,000; any number where callers are believed, as each may then take
+            as many names as it wants.
+    """
+
+    entry_commands: Positive = 4096
+    entry_bytes: Positive = 1 << 20
+    pending_commands: Positive = 65_536
+    pending_bytes: Positive = 16 << 20
+    message_bytes: Positive = 1 << 20
+    session_commands: Positive = 4096
+    deadline_s_max: Positive = 60
+    disk_reserve_bytes: Annotated[int, msgspec.Meta(ge=0)] = 256 << 20
+    calls: Positive = 16_384
+    caller_calls: Positive = 4096
+    connection_calls: Positive = 256
+    stranger_rate: Annotated[int, msgspec.Meta(ge=0)] = 100
+    member_rate: Annotated[int, msgspec.Meta(ge=0)] | None = None
+
+
+class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """When state is stored by itself (`node/market/snapshot_pace.py`).
+
+    Attributes:
+        every_commands: after so many; 0 = after a busy trading day, with `[retention]` after each,
+            and where it shortens the next start. The reference engine takes them after a million.
+        keep: so many of the newest stay.
+    """
+
+    every_commands: Annotated[int, msgspec.Meta(ge=0)] = 0
+    keep: Positive = 3
+
+
+class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How much of the log a node keeps; 0 = all of it. Either limit removes the oldest entries.
+
+    What goes is written to DATA/archive first, and covered by the oldest snapshot that is kept
+    (`snapshots.keep`); events go with the entries that gave them.
+
+    Attributes:
+        days: entries of a day (UTC) go so many days later, by the time of the newest entry.
+        bytes: that log and events take in the database; snapshots and archive come on top, and what
+            no snapshot covers stays.
+    """
+
+    days: Annotated[int, msgspec.Meta(ge=0)] = 0
+    bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
+
+
+class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Faults on purpose, for tests; refused unless everything is on the loopback.
+
+    clock_offset_file: a file whose decimal number of nanoseconds is added to the wall clock that
+        stamps entries, read anew for every entry; "" or an absent file = the true time.
+    """
+
+    clock_offset_file: str = ""
+
+
+class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One node.
+
+    Attributes:
+        data_dir: where the log and everything else is; made if it is not there.
+        listen: HOST:PORT of the public API; port 0 = any free one.
+        cluster_id: must match the data directory; "" = whatever is there, or a new one.
+        engine: "auto" (the native engine where it is built), "reference" or "native".
+        codec: of order sessions: "auto" (the native codec where it is built), "python" or "native".
+        durability: "sync": an acknowledged entry survives power loss. "metasync_off" of older
+            configurations is taken as that, with a warning.
+        log_map_bytes: most that the file of the log may grow to; not given = what the disk has.
+        index_map_bytes: the same for events and snapshots.
+        reflection: whether gRPC reflection lists the services.
+        metrics_listen: HOST:PORT of the Prometheus endpoint /metrics, loopback only; "" = none.
+        cluster: who else belongs to it; None = one node with a register of one (`--single`).
+    """
+
+    data_dir: str
+    node_name: str = "n1"
+    listen: str = "127.0.0.1:7001"
+    cluster_id: str = ""
+    engine: str = "auto"
+    codec: str = "auto"
+    durability: Literal["sync", "metasync_off"] = "sync"
+    log_map_bytes: Positive | None = None
+    index_map_bytes: Positive | None = None
+    reflection: bool = True
+    metrics_listen: str = ""
+    auth: AuthConfig = AuthConfig()
+    tls: TlsConfig = TlsConfig()
+    limits: LimitsConfig = LimitsConfig()
+    snapshots: SnapshotConfig = SnapshotConfig()
+    retention: RetentionConfig = RetentionConfig()
+    cluster: ClusterConfig | None = None
+    chaos: ChaosConfig = ChaosConfig()
+
+    def listen_address(self) -> tuple[str, int]:
+        """Host and port of the API. Raises OperatorFault if `listen` is not HOST:PORT."""
+        return parse_address("listen", self.listen)
+
+    def member_rate(self) -> int:
+        """Commands a second that one member may send; 0 = any number."""
+        if self.limits.member_rate is not None:
+            return self.limits.member_rate
+        believes = self.auth.mode == "open" and not self.tls.client_ca_file
+        return 0 if believes else MEMBER_RATE
+
+    def is_loopback(self) -> bool:
+        """Whether the API is reachable from this machine only."""
+        return is_loopback(self.listen_address()[0])
+
+
+def load_config(path: Path) -> NodeConfig:
+    """Read and check a TOML file.
+
+    Raises:
+        OperatorFault: absent, not TOML, an unknown key, a wrong type, or settings that contradict
+            each other; the message names the file and the key.
+    """
+    try:
+        raw = path.read_bytes()
+    except OSError as error:
+        raise OperatorFault(f"{path}: cannot be read: {error.strerror}") from error
+    try:
+        table = tomllib.loads(raw.decode("utf-8"))
+        refuse_unknown_keys(table, NodeConfig)
+        config = msgspec.convert(table, NodeConfig)
+    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
+        raise OperatorFault(f"{path}: is not TOML: {error}") from error
+    except (OperatorFault, msgspec.ValidationError) as error:
+        raise OperatorFault(f"{path}: {error}") from error
+    config = _from_beside(path.parent, config)
+    check_config(config)
+    return config
+
+
+def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
+    """The same with its relative paths counted from `directory`; "" stays "none"."""
+
+    def placed(part: Part, *names: str) -> Part:
+        found = {name: getattr(part, name) for name in names}
+        paths = {name: str(directory / path) for name, path in found.items() if path}
+        return msgspec.structs.replace(part, **paths)
+
+    cluster = config.cluster
+    if cluster is not None:
+        links = placed(cluster.tls, "cert", "key", "ca", "crl")
+        cluster = msgspec.structs.replace(cluster, tls=links)
+    return msgspec.structs.replace(
+        placed(config, "data_dir"),
+        auth=placed(config.auth, "token_file"),
+        tls=placed(config.tls, *TlsConfig.__struct_fields__),
+        cluster=cluster,
+        chaos=placed(config.chaos, "clock_offset_file"),
+    )
+
+
+def check_config(config: NodeConfig) -> None:
+    """Refuse settings that contradict each other, by name. Raises OperatorFault."""
+    if not NODE_NAME.fullmatch(config.node_name):
+        raise OperatorFault(
+            f"node_name = {config.node_name!r} must be 1 to 32 of a-z 0-9 -, beginning with a "
+            "letter or digit"
+        )
+    if not config.data_dir:
+        raise OperatorFault('data_dir = "" names no directory; give the path of one')
+    config.listen_address()
+    if config.metrics_listen and not is_loopback(
+        parse_address("metrics_listen", config.metrics_listen)[0]
+    ):
+        raise OperatorFault(
+            f"metrics_listen = {config.metrics_listen!r} has neither TLS nor authentication, so it "
+            "must be a loopback address; put a proxy in front of it"
+        )
+    tls = config.tls
+    if bool(tls.certificate_file) != bool(tls.key_file):
+        raise OperatorFault("tls.certificate_file and tls.key_file go together: give both or none")
+    if tls.client_ca_file and not tls.certificate_file:
+        raise OperatorFault("tls.client_ca_file needs tls.certificate_file and tls.key_file")
+    if tls.client_crl_file and not tls.client_ca_file:
+        raise OperatorFault("tls.client_crl_file needs tls.client_ca_file, who sign it")
+    if config.auth.mode == "token" and not config.auth.token_file:
+        raise OperatorFault('auth.mode = "token" needs auth.token_file')
+    if not config.is_loopback():
+        if config.auth.mode == "open" and not tls.client_ca_file:
+            raise OperatorFault(
+                f"listen = {config.listen!r} is reachable from outside and auth.mode is open, so "
+                'anyone could trade; set auth.mode = "token" or tls.client_ca_file'
+            )
+        if not tls.certificate_file:
+            raise OperatorFault(
+                f"listen = {config.listen!r} is reachable from outside and has no TLS; set "
+                "tls.certificate_file and tls.key_file"
+            )
+    _check_limits(config.limits)
+    if config.cluster is not None:
+        check_cluster(config.cluster, config.node_name, config.cluster_id)
+    on_loopback = config.is_loopback() and (config.cluster is None or config.cluster.is_loopback)
+    if config.chaos != ChaosConfig() and not on_loopback:
+        raise OperatorFault(
+            "chaos is for tests: every address of node and cluster must be loopback"
+        )
+
+
+# Each pair: the first may not exceed the second.
+def _check_limits(limits: LimitsConfig) -> None:
+    ladder = (
+        ("entry_commands", ENTRY_COMMANDS_MAX, "the log format allows no more"),
+        ("entry_bytes", ENTRY_BYTES_MAX, "the log format allows no more"),
+        ("session_commands", "entry_commands", "one message must fit one entry"),
+        ("entry_commands", "pending_commands", "a full entry would never be admitted"),
+        ("entry_bytes", "pending_bytes", "a full entry would never be admitted"),
+    )
+    for key, bound, why in ladder:
+        value = getattr(limits, key)
+        most = getattr(limits, bound) if isinstance(bound, str) else bound
+        if value > most:
+            name = f"limits.{bound} = {most}" if isinstance(bound, str) else str(most)
+            raise OperatorFault(f"limits.{key} = {value} exceeds {name}: {why}")

@@ -1,0 +1,153 @@
+// Who trades: accounts with what they hold and have open, members, client sessions.
+#pragma once
+
+#include <algorithm>
+#include <map>
+
+#include "book/order.hpp"
+
+namespace lockstep {
+
+struct Stake;  // valuation_cache.hpp
+
+// What lines add to the worth of their account, in cash units of one currency (valuation.hpp).
+struct Sums {
+  Int256 equity, gross, worst, buys, fees, buy_fees;
+  Int256 owed;  // what securities that it owes cost, beyond the buys that are open there
+
+  // One of its parts becomes another.
+  void exchange(const Sums& former, const Sums& now) {
+    equity += now.equity - former.equity;
+    gross += now.gross - former.gross;
+    worst += now.worst - former.worst;
+    buys += now.buys - former.buys;
+    fees += now.fees - former.fees;
+    buy_fees += now.buy_fees - former.buy_fees;
+    owed += now.owed - former.owed;
+  }
+};
+
+// An account in one instrument: position, cost, result, and what its open orders reserve (R8).
+// What an order of a side changes shares a cache line.
+struct alignas(64) Line {
+  i128 buy_qty = 0;
+  Int256 buy_value;
+  i128 qty = 0;
+  i128 sell_qty = 0;
+  Int256 sell_value;
+  i128 opened_qty = 0;
+  Int256 cost, realised;
+  uint32_t instrument_id = 0;
+  bool has_holding = false;
+  bool has_reducers = false;  // live reduce-only orders
+  uint32_t contingent = 0;    // live contingent orders (R3.5)
+  Stake* stake = nullptr;
+};
+
+// The open orders of an account that came over one session (0 = none).
+struct OpenOrders {
+  uint32_t session_id;
+  Order* head;
+};
+
+struct AccountEntry {
+  std::vector<Line*> by_id;  // [instrument_id - 1]
+  std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
+  uint32_t open_count = 0;
+  bool has_limits = false;
+  uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
+  Account row;
+  std::vector<std::pair<uint32_t, Sums>> totals;  // of its stakes, by currency
+  std::vector<Stake*> stale;
+  std::vector<std::pair<uint32_t, Int256>> cash;
+  std::map<uint32_t, uint64_t> day_trades;
+  AccountLimits limits;
+  std::string name;
+
+  Sums& total(uint32_t currency) {
+    for (auto& [id, sums] : totals)
+      if (id == currency) return sums;
+    return totals.emplace_back(currency, Sums{}).second;
+  }
+  Line* find(uint32_t instrument_id) const {
+    return instrument_id - 1 < by_id.size() ? by_id[instrument_id - 1] : nullptr;
+  }
+  // Asks for what `find` reads.
+  void prefetch(uint32_t instrument_id) const {
+    if (instrument_id - 1 < by_id.size()) lockstep::prefetch(&by_id[instrument_id - 1]);
+  }
+  void add(Line* line, size_t listings) {
+    uint32_t id = line->instrument_id;
+    if (by_id.size() < id) by_id.resize(listings);
+    by_id[id - 1] = line;
+    if (!lines_.empty() && lines_.back()->instrument_id > id) is_sorted_ = false;
+    lines_.push_back(line);
+  }
+  // By instrument. Sorted when somebody looks: with thousands of instruments it takes long.
+  const std::vector<Line*>& lines() const {
+    if (!is_sorted_) {
+      std::sort(lines_.begin(), lines_.end(),
+                [](const Line* a, const Line* b) { return a->instrument_id < b->instrument_id; });
+      is_sorted_ = true;
+    }
+    return lines_;
+  }
+  // Where the open orders of a session stand or would. Most orders come over the latest.
+  size_t place_of(uint32_t session_id) const {
+    if (!open.empty() && open.back().session_id == session_id) return open.size() - 1;
+    auto is_before = [](const OpenOrders& list, uint32_t id) { return list.session_id < id; };
+    auto found = std::lower_bound(open.begin(), open.end(), session_id, is_before);
+    return static_cast<size_t>(found - open.begin());
+  }
+  // The open orders of a session.
+  Order* open_of(uint32_t session_id) const {
+    size_t at = place_of(session_id);
+    return at < open.size() && open[at].session_id == session_id ? open[at].head : nullptr;
+  }
+  // Their head, to be changed.
+  [[gnu::always_inline]] Order*& open_head(uint32_t session_id) {
+    if (!open.empty() && open.back().session_id == session_id) [[likely]] return open.back().head;
+    return find_open_head(session_id);
+  }
+  [[gnu::noinline]] Order*& find_open_head(uint32_t session_id) {
+    size_t at = place_of(session_id);
+    if (at < open.size() && open[at].session_id == session_id) return open[at].head;
+    if (open.size() == open.capacity()) {
+      std::erase_if(open, [](const OpenOrders& list) { return !list.head; });
+      at = place_of(session_id);
+    }
+    return open.insert(open.begin() + static_cast<ptrdiff_t>(at), {session_id, nullptr})->head;
+  }
+  template <class F>
+  void each_open(F&& f) const {
+    for (auto& list : open)
+      for (Order* o = list.head; o; o = o->next_open) f(o);
+  }
+
+ private:
+  mutable std::vector<Line*> lines_;
+  mutable bool is_sorted_ = true;
+};
+
+struct Bucket {
+  bool exists = false;
+  uint64_t level = 0;
+  uint64_t ts_ns = 0;
+};
+
+struct MemberEntry {
+  Member row;
+  std::string name;
+  std::vector<uint32_t> accounts;
+  bool has_limits = false;
+  MemberLimits limits;
+  Bucket bucket;
+};
+
+struct SessionEntry {
+  uint32_t session_id, member_id;
+  uint8_t cancel_on_disconnect;
+  Bucket bucket;
+};
+
+}  // namespace lockstep

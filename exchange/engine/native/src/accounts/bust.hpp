@@ -1,0 +1,87 @@
+// R9.4: trade bust and trade correction by an operator.
+#pragma once
+
+#include "control/admin.hpp"
+#include "book/last_price.hpp"
+#include "accounts/trade_booking.hpp"
+
+namespace lockstep {
+
+template <class Command>
+Verdict judge_trade(State& s, const Command& c) {
+  if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
+  std::optional<TradeRecord> r = s.trades.find(c.trade_id);
+  if (!r) return refuse(R::UNKNOWN_TRADE_, std::to_string(c.trade_id));
+  if (r->status != kStands)
+    return refuse(r->status == kFinal ? R::TRADE_FINAL_ : R::TRADE_BUSTED_,
+                  std::to_string(c.trade_id));
+  return permit();
+}
+// Publishes a revised trade: both events tell the trade as it is now, and who revised it.
+template <class Event, class Command>
+void tell_revised(State& s, Emitter& out, Event e, const TradeRecord& r, const Command& c) {
+  e.trade_id = r.trade_id;
+  e.instrument_id = r.instrument_id;
+  e.price = r.price;
+  e.qty = r.qty;
+  e.buy_fee = r.buy_fee;
+  e.sell_fee = r.sell_fee;
+  e.buy = s.orders.find(r.buy_order_id)->state();
+  e.sell = s.orders.find(r.sell_order_id)->state();
+  e.currency = r.currency;
+  e.operator_ = c.operator_;
+  e.reason = c.reason;
+  out.emit(e);
+  schedule_sweep(s);
+}
+inline Verdict judge(State& s, const BustTrade& c) { return judge_trade(s, c); }
+inline void effect(State& s, Emitter& out, const BustTrade& c) {
+  TradeRecord r = *s.trades.find(c.trade_id);
+  r.status = kBusted;
+  s.trades.change(r);
+  unbook_trade(s, out, r);
+  give_back_opened(s, r);
+  uncount_day_trades(s, r);
+  tell_revised(s, out, TradeBusted{}, r, c);
+  revise_last_price(s, out, r, r.price, r.qty);
+}
+inline Verdict judge(State& s, const CorrectTrade& c) {
+  Verdict v = judge_trade(s, c);
+  if (v.reason) return v;
+  TradeRecord r = *s.trades.find(c.trade_id);
+  const Instrument& i = s.listing(r.instrument_id)->instrument;
+  int64_t price = c.price ? c.price : r.price, qty = c.qty ? c.qty : r.qty;
+  // What is, or was executed, may lie between two ticks: midpoints do.
+  bool is_price = price >= 1 && price <= kPriceMax && price % i.tick_size == 0;
+  if (price != r.price && price != r.executed_price && !is_price)
+    return refuse(R::INVALID_FIELD_, "price");
+  bool is_qty = qty >= 1 && qty <= r.executed_qty && qty % i.lot_size == 0;
+  if (qty != r.qty && qty != r.executed_qty && !is_qty) return refuse(R::INVALID_FIELD_, "qty");
+  return price == r.price && qty == r.qty ? refuse(R::NO_CHANGE_) : v;
+}
+inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
+  TradeRecord former = *s.trades.find(c.trade_id), r = former;
+  unbook_trade(s, out, r);
+  give_back_opened(s, r);
+  if (c.price) r.price = c.price;
+  if (c.qty) r.qty = c.qty;
+  take_again(s, r);
+  auto fees_of = [&](uint32_t account_id) {
+    return schedule_of(s, r.instrument_id, s.account(account_id)->row.member_id);
+  };
+  Fees fees = trade_fees(fees_of(r.buy_account_id), fees_of(r.sell_account_id), value_of(r),
+                         r.aggressor);
+  r.buy_fee = fees.buy;
+  r.sell_fee = fees.sell;
+  rebook_trade(s, out, r);
+  s.trades.change(r);
+  TradeCorrected e;
+  e.former_price = former.price;
+  e.former_qty = former.qty;
+  e.former_buy_fee = former.buy_fee;
+  e.former_sell_fee = former.sell_fee;
+  tell_revised(s, out, e, r, c);
+  revise_last_price(s, out, r, former.price, former.qty);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,88 @@
+// Money and securities that come to an account or leave it, other than by trading.
+#pragma once
+
+#include "control/refdata.hpp"
+#include "risk/pre_trade.hpp"
+
+namespace lockstep {
+
+inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
+  if (owes_elsewhere(s, account_id, currency)) return {};
+  const AccountLimits* limits = limits_of(s, account_id);
+  Worth w = appraise(s, account_id, currency);
+  Int256 free = w.cash;
+  if (limits && limits->account_type == AccountType::CASH_) {
+    free = min(w.cash - w.reserved() - w.owed, w.equity);
+  } else if (limits && limits->account_type == AccountType::MARGIN_) {
+    Int256 required = share(w.worst, margins_bp(*limits).first);
+    free = min(w.cash, w.equity - w.fees - required);
+  }
+  return max(free, Int256());
+}
+// Whether an account may give away `qty` of a long position, which none of its orders offers.
+inline bool is_secured_without(State& s, uint32_t account_id, Listing& l, int64_t qty) {
+  const AccountLimits* limits = limits_of(s, account_id);
+  if (l.is_retired() || !limits || !limits->account_type) return true;
+  if (owes_elsewhere(s, account_id, l.currency_id)) return false;
+  Worth w = appraise(s, account_id, l.currency_id);
+  const Line& line = s.line(account_id, l.id());
+  Int256 value = floor_div(position_value(l, line) * Int256(qty), static_cast<u128>(line.qty));
+  if (limits->account_type == AccountType::CASH_) return !w.cash.negative() && w.equity >= value;
+  return w.equity - value - w.fees >= share(w.worst - value, margins_bp(*limits).first);
+}
+inline Verdict judge(State& s, const AdjustCash& c) {
+  if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
+  if (!s.account(c.account_id)) return refuse(R::UNKNOWN_ACCOUNT_);
+  if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
+  if (c.amount < 1 || c.amount > kNotionalMax) return refuse(R::INVALID_FIELD_, "amount");
+  if (!is_currency(c.currency)) return refuse(R::INVALID_FIELD_, "currency");
+  if (c.direction == CashDirection::WITHDRAWAL_ &&
+      Int256(c.amount) > free_cash(s, c.account_id, s.currency_id(c.currency)))
+    return refuse(R::INSUFFICIENT_BALANCE_, std::string(c.currency));
+  return permit(c.account_id);
+}
+inline void effect(State& s, Emitter& out, const AdjustCash& c) {
+  Int256 amount(c.amount);
+  if (c.direction != CashDirection::DEPOSIT_) amount = -amount;
+  uint32_t currency = s.currency_id(c.currency);
+  s.add_cash(c.account_id, currency, amount);
+  out.emit(CashAdjusted{c.account_id, amount, s.balance(c.account_id, currency), c.currency,
+                        c.operator_, c.reason});
+  schedule_sweep(s);
+}
+inline Verdict judge(State& s, const AdjustPosition& c) {
+  if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
+  if (!s.account(c.account_id)) return refuse(R::UNKNOWN_ACCOUNT_);
+  Listing* l = s.listing(c.instrument_id);
+  if (!l) return refuse(R::UNKNOWN_SYMBOL_);
+  if (l->is_future()) return refuse(R::INVALID_FIELD_, "instrument");
+  if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
+  if (c.qty < 1 || c.qty > kQtyMax) return refuse(R::INVALID_FIELD_, "qty");
+  if (c.price < 0 || c.price > kPriceMax) return refuse(R::INVALID_FIELD_, "price");
+  if (c.direction == CashDirection::WITHDRAWAL_) {
+    Line& line = s.line(c.account_id, c.instrument_id);
+    bool is_free = c.qty <= line.qty - line.sell_qty;
+    if (!is_free || !is_secured_without(s, c.account_id, *l, c.qty))
+      return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
+  }
+  return permit(c.account_id);
+}
+inline void effect(State& s, Emitter& out, const AdjustPosition& c) {
+  Line& held = s.holding(c.account_id, c.instrument_id);
+  i128 position = held.qty;
+  int64_t qty = c.qty;
+  if (c.direction == CashDirection::DEPOSIT_) {
+    Int256 value =
+        Int256(static_cast<i128>(c.price) * c.qty) * s.listing(c.instrument_id)->scale;
+    close_out(held, qty, c.price, s.listing(c.instrument_id)->scale64, value);
+  } else {
+    qty = -c.qty;
+    held.cost -= floor_div(held.cost * Int256(c.qty), static_cast<u128>(position));
+  }
+  s.move_position(c.account_id, held, qty);
+  out.emit(PositionAdjusted{c.account_id, c.instrument_id, qty, c.price, Int256(position + qty),
+                            c.operator_, c.reason});
+  schedule_sweep(s);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,119 @@
+// R1.2, R9.4: a split of an instrument: of `den` units become `num`.
+#pragma once
+
+#include "auctions/call_end.hpp"
+#include "control/scope.hpp"
+#include "accounts/trade_booking.hpp"
+
+namespace lockstep {
+
+constexpr int kRatioMax = 10'000;
+
+inline i128 price_after(const Listing& l, const SplitInstrument& c, int64_t price) {
+  return static_cast<i128>(price) * c.den / c.num / l.instrument.tick_size * l.instrument.tick_size;
+}
+// A price that is remembered beside the last one; it may have been far away from that.
+inline int64_t kept_price(const Listing& l, const SplitInstrument& c, int64_t price) {
+  return static_cast<int64_t>(std::min(price_after(l, c, price), i128{kPriceMax}));
+}
+inline Verdict judge(State& s, const SplitInstrument& c) {
+  Verdict v = refuse_listing(s, c.instrument_id);
+  if (v.reason) return v;
+  Listing& l = *s.listing(c.instrument_id);
+  if (c.num < 1 || c.num > kRatioMax || c.den < 1 || c.den > kRatioMax || c.num == c.den)
+    return refuse(R::INVALID_SPLIT_RATIO_, std::to_string(c.num) + ":" + std::to_string(c.den));
+  if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
+  int kind = l.instrument.asset_class;
+  if (kind != AssetClass::EQUITY_ && kind != AssetClass::CRYPTO_)
+    return refuse(R::SPLIT_NOT_ALLOWED_, "asset_class");
+  if (l.phase != Phase::CLOSED_) return refuse(R::WRONG_PHASE_, l.symbol);
+  for (int64_t price : {l.instrument.reference_price, l.last_price}) {
+    i128 after = price_after(l, c, price);
+    if (price && (after < 1 || after > kPriceMax)) return refuse(R::SPLIT_OUT_OF_RANGE_, "price");
+  }
+  constexpr i128 most = 1ll << 62;
+  for (auto& a : s.accounts) {
+    Line* line = a->find(c.instrument_id);
+    i128 qty = line ? (line->qty < 0 ? -line->qty : line->qty) : 0;
+    if (floor_div(Int256(qty) * Int256(static_cast<i128>(c.num)), c.den) > Int256(most))
+      return refuse(R::SPLIT_OUT_OF_RANGE_, "position");
+  }
+  auto adv = s.adv_qty.find(c.instrument_id);
+  if (adv != s.adv_qty.end() && static_cast<i128>(adv->second) * c.num / c.den > most)
+    return refuse(R::SPLIT_OUT_OF_RANGE_, "adv_qty");
+  return v;
+}
+inline void split_position(State& s, Emitter& out, const SplitInstrument& c, uint32_t account_id,
+                           int64_t price) {
+  Listing& l = *s.listing(c.instrument_id);
+  Line& held = s.holding(account_id, c.instrument_id);
+  i128 num = c.num, den = c.den, former = held.qty;
+  i128 position = former * num / den;  // towards zero
+  i128 fraction = former * num - position * den;
+  Int256 paid;
+  if (fraction) {
+    // Fraction and position have one sign, so the quotient is that of their sizes.
+    Int256 size(former < 0 ? -fraction : fraction);
+    u128 whole = static_cast<u128>(former < 0 ? -former * num : former * num);
+    Int256 cost = position ? floor_div(held.cost * size, whole) : held.cost;
+    paid = cost;
+    if (price) {
+      Int256 worth = floor_div(size * Int256(price) * l.scale, c.num);
+      paid = former < 0 ? -worth : worth;
+    }
+    held.cost -= cost;
+    held.realised += paid - cost;
+  }
+  held.opened_qty = held.opened_qty * num / den;
+  s.move_position(account_id, held, position - former);
+  if (position != former)
+    out.emit(PositionAdjusted{account_id, c.instrument_id, static_cast<int64_t>(position - former),
+                              0, Int256(position), c.operator_, c.reason});
+  if (paid.zero()) return;
+  s.add_cash(account_id, l.currency_id, paid);
+  out.emit(CashAdjusted{account_id, paid, s.balance(account_id, l.currency_id), l.currency,
+                        c.operator_, c.reason});
+}
+inline std::vector<Order*> ended_by(State& s, const SplitInstrument& c) {
+  return s.select(0, 0, c.instrument_id, 0);
+}
+inline void effect(State& s, Emitter& out, const SplitInstrument& c) {
+  Listing& l = *s.listing(c.instrument_id);
+  cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);
+  std::vector<uint32_t> owners;
+  for (auto& a : s.accounts) {
+    Line* line = a->find(l.id());
+    if (line && line->qty) owners.push_back(a->row.account_id);
+  }
+  int64_t former = l.instrument.reference_price, former_last = l.last_price, price = final_price(l);
+  int64_t reference = static_cast<int64_t>(price_after(l, c, former));
+  l.last_price = static_cast<int64_t>(price_after(l, c, former_last));
+  out.emit(InstrumentSplit{l.id(), c.num, c.den, former, reference, former_last, l.last_price,
+                           owners.size(), c.operator_, c.reason});
+  if (reference != former) {
+    l.instrument.reference_price = reference;
+    out.emit(InstrumentChanged{0, l.instrument});
+  }
+  std::deque<LateMinute>& late = l.session.late;
+  int64_t average = kept_price(l, c, average_price(late, 1));
+  late.clear();
+  if (average) late.push_back({0, s.head.last_trade_id + 1, 1, static_cast<u128>(average)});
+  l.session.trail.clear();
+  l.session.dynamic_base = kept_price(l, c, l.session.dynamic_base);
+  l.session.auction_close = kept_price(l, c, l.session.auction_close);
+  auto adv = s.adv_qty.find(l.id());
+  if (adv != s.adv_qty.end()) {
+    int64_t now = static_cast<int64_t>(static_cast<i128>(adv->second) * c.num / c.den);
+    bool changed = now != adv->second;
+    if (now)
+      adv->second = now;
+    else
+      s.adv_qty.erase(adv);
+    if (changed) out.emit(RiskReferenceChanged{RiskReference{l.id(), now}});
+  }
+  s.trades.finish(l.id());
+  for (uint32_t account_id : owners) split_position(s, out, c, account_id, price);
+  schedule_sweep(s);
+}
+
+}  // namespace lockstep

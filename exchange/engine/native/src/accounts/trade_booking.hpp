@@ -1,0 +1,184 @@
+// What a trade does to those who traded: position, cost, result, cash, fees, reservations (R8).
+//
+// Settlement is at once. Futures move no notional: what a trade closes is paid as variation.
+// Average cost: an execution against the position takes out cost in proportion, rounded down.
+#pragma once
+
+#include "risk/day_trades.hpp"
+
+namespace lockstep {
+
+inline constexpr uint64_t kSweepDelay = 1'000'000'000;
+
+// Has the margin accounts judged soon, if there are any.
+inline void schedule_sweep(State& s) {
+  if (s.sweep_ts_ns || (s.margin_accounts.empty() && s.calls.empty())) return;
+  s.sweep_ts_ns = s.now_ns() + kSweepDelay;
+  s.timers.insert({s.sweep_ts_ns, TimerKind::MARGIN_SWEEP, 0});
+}
+
+inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id,
+                          const Int256& amount) {
+  if (amount.zero()) return;
+  s.add_cash(account_id, s.currency_id(r.currency), amount);
+  out.emit(VariationSettled{account_id, r.instrument_id, r.price, Int256(), amount, r.currency});
+}
+
+// Moves the cost of a holding by a signed quantity at a price; `value` is the product of both and
+// `scale`. Returns what was realised.
+inline Int256 close_out(Line& held, int64_t qty, int64_t price, uint64_t scale,
+                        const Int256& value) {
+  if (opens(held.qty, qty)) {
+    held.cost += value;
+    return {};
+  }
+  uint64_t closing = closing_qty(held.qty, qty);
+  u128 position = magnitude(held.qty);
+  Int256 realised = closing == position ? -held.cost : -in_proportion(held.cost, closing, position);
+  if (closing == magnitude(qty)) {
+    realised -= value;
+  } else {
+    auto sold = static_cast<i128>(price) * static_cast<int64_t>(closing);
+    realised -= product(qty < 0 ? -sold : sold, scale);
+  }
+  held.cost += value;
+  held.cost += realised;
+  held.realised += realised;
+  return realised;
+}
+
+// Ends a future: pays what its positions are worth at a price, and takes them away.
+inline void settle_finally(State& s, Emitter& out, Listing& l, int64_t price, const Why& why) {
+  for (auto& a : s.accounts) {
+    Line* held = a->find(l.id());
+    if (!held || !held->qty) continue;
+    uint32_t account_id = a->row.account_id;
+    i128 qty = held->qty;
+    held->has_holding = true;
+    Int256 amount = Int256(qty) * Int256(price) * l.scale - held->cost;
+    held->cost = Int256();
+    held->realised += amount;
+    s.move_position(account_id, *held, -qty);
+    s.add_cash(account_id, l.currency_id, amount);
+    out.emit(VariationSettled{account_id, l.id(), price, Int256(qty), amount, l.currency});
+    out.emit(PositionAdjusted{account_id, l.id(), static_cast<int64_t>(-qty), price, Int256(),
+                              why.first, why.second});
+  }
+  s.trades.finish(l.id());
+  schedule_sweep(s);
+}
+
+// One side of a trade: `held` is its holding, `qty` and `value` are signed.
+inline Int256 take_side(State& s, const TradeRecord& r, uint32_t account_id, Line& held,
+                        int64_t qty, const Int256& value) {
+  Int256 realised = close_out(held, qty, r.price, r.scale, value);
+  s.move_position(account_id, held, qty);
+  return realised;
+}
+
+// Charges (1) or gives back (-1) the fees of a trade; the venue is the other side.
+inline void pay_fees(State& s, const TradeRecord& r, int sign) {
+  if (r.buy_fee.zero() && r.sell_fee.zero()) return;
+  uint32_t currency = s.currency_id(r.currency);
+  Int256 buy = sign > 0 ? r.buy_fee : -r.buy_fee, sell = sign > 0 ? r.sell_fee : -r.sell_fee;
+  s.add_cash(r.buy_account_id, currency, -buy);
+  s.add_cash(r.sell_account_id, currency, -sell);
+  s.add_cash(0, currency, buy + sell);
+}
+
+inline Int256 value_of(const TradeRecord& r) {
+  return product(static_cast<i128>(r.price) * r.qty, r.scale);
+}
+
+// Books a trade into the holdings of those who traded; `currency` is that of the trade.
+[[gnu::always_inline]]
+inline void book_trade(State& s, Emitter& out, TradeRecord& r, Line& bought, Line& sold,
+                       uint32_t currency) {
+  Int256 value = value_of(r), proceeds = -value;
+  r.buy_realised = take_side(s, r, r.buy_account_id, bought, r.qty, value);
+  r.sell_realised = take_side(s, r, r.sell_account_id, sold, -r.qty, proceeds);
+  if (r.is_future) {
+    pay_variation(s, out, r, r.buy_account_id, r.buy_realised);
+    pay_variation(s, out, r, r.sell_account_id, r.sell_realised);
+  } else {
+    s.add_cash(r.buy_account_id, currency, proceeds);
+    s.add_cash(r.sell_account_id, currency, value);
+  }
+}
+inline void rebook_trade(State& s, Emitter& out, TradeRecord& r) {
+  Line& bought = s.holding(r.buy_account_id, r.instrument_id);
+  Line& sold = s.holding(r.sell_account_id, r.instrument_id);
+  book_trade(s, out, r, bought, sold, s.currency_id(r.currency));
+  pay_fees(s, r, 1);
+}
+
+inline void give_back(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id, i128 qty,
+                      const Int256& value, const Int256& realised) {
+  Line& held = s.holding(account_id, r.instrument_id);
+  s.move_position(account_id, held, qty);
+  held.cost += value - realised;
+  held.realised -= realised;
+  Int256 paid = -realised;
+  if (!held.qty && held.cost) {
+    held.realised -= held.cost;
+    paid -= held.cost;
+    held.cost = Int256();
+  }
+  if (r.is_future) pay_variation(s, out, r, account_id, paid);
+}
+
+// Takes back exactly what `book_trade` did, whatever was traded since.
+inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
+  Int256 value = value_of(r);
+  Int256 buy_realised = r.buy_realised, sell_realised = r.sell_realised;
+  give_back(s, out, r, r.buy_account_id, -static_cast<i128>(r.qty), -value, buy_realised);
+  give_back(s, out, r, r.sell_account_id, r.qty, value, sell_realised);
+  if (!r.is_future) {
+    uint32_t currency = s.currency_id(r.currency);
+    s.add_cash(r.buy_account_id, currency, value);
+    s.add_cash(r.sell_account_id, currency, -value);
+  }
+  pay_fees(s, r, -1);
+}
+
+// Books a trade, right after its Trade event; both orders are as they are after it.
+[[gnu::always_inline]] inline void settle(State& s, Emitter& out, Listing& l, uint64_t trade_id,
+                                          int64_t price, int64_t qty, int aggressor, Order* buy,
+                                          Order* sell) {
+  TradeRecord r;
+  r.trade_id = trade_id;
+  r.instrument_id = l.id();
+  r.price = price;
+  r.qty = qty;
+  r.aggressor = static_cast<uint8_t>(aggressor);
+  r.is_future = l.is_future();
+  r.executed_price = price;
+  r.executed_qty = qty;
+  r.scale = l.scale64;
+  r.buy_order_id = buy->order_id;
+  r.sell_order_id = sell->order_id;
+  r.buy_account_id = buy->account_id;
+  r.sell_account_id = sell->account_id;
+  r.currency = s.currencies[l.currency_id];
+  if (!s.fees.empty()) {
+    Fees fees = trade_fees(schedule_of(s, l.id(), buy->member_id),
+                           schedule_of(s, l.id(), sell->member_id), value_of(r), aggressor);
+    r.buy_fee = fees.buy;
+    r.sell_fee = fees.sell;
+  }
+  Line& bought = s.holding(buy->account_id, l.id());
+  Line& sold = s.holding(sell->account_id, l.id());
+  if (count_day_trade(s, bought, qty, buy)) r.day_trades |= kBuyer;
+  if (count_day_trade(s, sold, -qty, sell)) r.day_trades |= kSeller;
+  book_trade(s, out, r, bought, sold, l.currency_id);
+  s.trades.add(r, l.currency_id);
+  if (!s.fees.empty()) {
+    pay_fees(s, r, 1);
+    if (r.buy_fee || r.sell_fee)
+      out.emit(TradeFees{trade_id, buy->account_id, sell->account_id, r.buy_fee, r.sell_fee,
+                         r.currency});
+  }
+  schedule_sweep(s);
+}
+
+}  // namespace lockstep

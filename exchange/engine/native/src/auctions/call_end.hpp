@@ -1,0 +1,91 @@
+// R6.4, R6.6: moving on: the uncross where one is due, its extension, the closing price.
+#pragma once
+
+#include "auctions/calls.hpp"
+#include "book/late_trades.hpp"
+#include "control/phase_table.hpp"
+#include "auctions/uncross.hpp"
+
+namespace lockstep {
+
+// R6.6.
+inline std::pair<int64_t, int> closing_price(const Listing& l) {
+  if (l.session.auction_close) return {l.session.auction_close, ClosingPriceSource::CLOSING_AUCTION_};
+  if (l.session.has_traded) {
+    int64_t average = average_price(l.session.late, l.instrument.tick_size);
+    return {average ? average : l.last_price, ClosingPriceSource::LAST_TRADE_};
+  }
+  return {l.instrument.reference_price, ClosingPriceSource::REFERENCE_};
+}
+// What is paid for a position that ends now: the closing price, else that of a day before.
+inline int64_t final_price(const Listing& l) {
+  int64_t price = closing_price(l).first;
+  return price ? price : l.last_price;
+}
+inline void publish_closing_price(Emitter& out, const Listing& l) {
+  auto [price, source] = closing_price(l);
+  if (price) out.emit(ClosingPrice{l.id(), price, static_cast<uint8_t>(source)});
+}
+
+// What the uncross executes: nothing if the schedule ends the day's last call as it begins.
+inline Uncross found_at_end(State& s, Listing& l, int to, const Why& why) {
+  uint64_t length = l.session.call_length_ns;
+  bool begins = length && l.session.call_end_ns == later(s.now_ns(), length);
+  if (begins && to != Phase::CONTINUOUS_ && why.first == kBySchedule) return {};
+  return indicated(s, l);
+}
+inline bool uncross_is_due(const Listing& l, int to) {
+  if (is_call(l.phase)) return true;
+  auto before_opening = [](int p) { return p == Phase::PRE_OPEN_ || p == Phase::OPENING_AUCTION_; };
+  return to == Phase::CONTINUOUS_ &&
+         (before_opening(l.phase) || before_opening(l.session.halted_from) || crossing_pair(l.book).first || l.book.has_market_orders());
+}
+inline void extend_call(State& s, Emitter& out, Listing& l, int64_t price, int to) {
+  SessionState& session = l.session;
+  uint64_t length =
+      session.call_length_ns ? session.call_length_ns : session.rules.volatility_call_ns;
+  if (is_call(l.phase)) {
+    stop_call_timers(s, l);
+    time_call(s, l, length);
+  } else {
+    begin_call(s, out, l, Phase::VOLATILITY_AUCTION_, {kByEngine, "uncross outside the band"},
+               length);
+  }
+  session.is_extended = true;
+  session.next_phase = static_cast<uint8_t>(to);
+  out.emit(AuctionExtended{l.id(), price, session.call_end_ns});
+}
+// Goes to CONTINUOUS or POST_CLOSE, by the uncross where one is due.
+inline void move_on(State& s, Emitter& out, Listing& l, int to, Why why) {
+  bool executed = false;
+  // AT_THE_CLOSE orders go on waiting.
+  if (to == Phase::CONTINUOUS_ && l.session.halted_from == Phase::CLOSING_AUCTION_)
+    lead_to(s, l, to);
+  if (uncross_is_due(l, to)) {
+    Uncross found = found_at_end(s, l, to, why);
+    if (found.price && !l.band().holds(found.price)) {
+      if (l.session.is_extended)
+        move(s, out, l, Phase::HALTED_, {kByEngine, "uncross outside the band"});
+      else
+        extend_call(s, out, l, found.price, to);
+      return;
+    }
+    executed = uncross(s, out, l, found) > 0;
+  }
+  if (to == Phase::POST_CLOSE_) publish_closing_price(out, l);
+  move(s, out, l, to, why);
+  if (to == Phase::CONTINUOUS_) undo_crossing(s, out, l);
+  if (executed) watch_decline(s, out, l, l.last_price);
+}
+inline void uncross_before_close(State& s, Emitter& out, Listing& l, const Why& why) {
+  if (!is_call(l.phase)) return;
+  Uncross found = found_at_end(s, l, Phase::CLOSED_, why);
+  if (found.price && !l.band().holds(found.price)) return;
+  uncross(s, out, l, found);
+}
+inline void end_call(State& s, Emitter& out, Listing& l) {
+  int to = l.session.next_phase ? l.session.next_phase : after_call(l.phase);
+  move_on(s, out, l, to, {kByEngine, "end of the call"});
+}
+
+}  // namespace lockstep

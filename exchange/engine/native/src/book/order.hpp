@@ -1,0 +1,277 @@
+// The order as the engine keeps it: one object from acceptance to the end of the day.
+//
+// Invariant (R11.2): order_qty == cum_qty + leaves_qty while it is live, and leaves_qty == 0
+// exactly when it is not. Whoever changes an order keeps queues and indexes in step (state.hpp).
+#pragma once
+
+#include <algorithm>
+#include <stdexcept>
+#include <vector>
+
+#include "orders/client_ids.hpp"
+#include "memory/pool.hpp"
+
+namespace lockstep {
+
+// Our own bug: the node stops on it.
+struct Invariant : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+[[noreturn, gnu::cold, gnu::noinline]] inline void broken(const char* what, uint64_t whose) {
+  throw Invariant(what + std::to_string(whose));
+}
+
+inline constexpr int64_t kPriceMax = 9'000'000'000ll * 1'000'000'000ll;
+inline constexpr int64_t kQtyMax = 1ll << 40;
+inline constexpr uint64_t kTimestampMax = (1ull << 63) - 1;
+inline constexpr uint64_t kTimerMax = ~0ull;
+inline constexpr uint32_t kUnknownId = 0xFFFFFFFFu;
+inline constexpr int kPostOnly = OrderFlag::POST_ONLY_ | OrderFlag::POST_ONLY_REPRICE_;
+
+inline const OrderTerms kNoTerms{};
+// A plain command hands over kNoTerms itself.
+inline bool has_terms(const OrderTerms& t) { return &t != &kNoTerms && t != kNoTerms; }
+
+// R3.5: whether an order of these terms is contingent, for as long as it lives.
+inline bool is_contingent(int ord_type, int flags, const OrderTerms& t) {
+  bool is_plain = ord_type == OrdType::LIMIT_ || ord_type == OrdType::MARKET_ ||
+                  ord_type == OrdType::MARKET_TO_LIMIT_;
+  if (!is_plain || flags & (OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_)) return true;
+  return t.min_qty || !t.oco_cl_ord_id.empty();
+}
+
+struct Level;
+
+// How far an order without a price may execute, and what it is reserved at (R8.7, R8.11); `worst`
+// 0 = nothing says one, `cap` 0 = it is not bounded.
+struct Reach {
+  int64_t worst, cap;
+};
+
+// What plain orders do not have.
+struct alignas(64) Extras {
+  OrderTerms terms;  // its views point to `oco`
+  char oco[36] = {};
+  uint64_t expire_ts_ns = 0;
+  int64_t shown_qty = 0;    // what is left of an iceberg's tranche
+  uint64_t linked_id = 0;   // the live order of the same OCO
+  int64_t worst_price = 0;  // what it is reserved at without a price
+  int64_t cap_price = 0;    // how far it may execute without a price, 0 = any
+  uint64_t place = 0;       // in the dark book, over both sides; 0 = none
+  int64_t moving_price = 0;               // the print that moves a trailing stop
+  int64_t passed = 0, trigger_price = 0;  // of a stop that was triggered and waits on, else 0
+
+  void set_reach(Reach r) {
+    worst_price = r.worst;
+    cap_price = r.cap;
+  }
+  void set_terms(const OrderTerms& from) {
+    std::string_view name = from.oco_cl_ord_id;
+    if (!name.empty()) std::memmove(oco, name.data(), name.size());
+    terms = from;
+    terms.oco_cl_ord_id = {oco, name.size()};
+  }
+};
+inline const Extras kNoExtras{};
+
+// Two cache lines. In the first, and in the order of an OrderState, what events tell: then they are
+// written in a few wide moves. In the second what else there is, and its neighbours.
+struct alignas(64) Order {
+  uint64_t order_id = 0;
+  uint32_t member_id = 0, account_id = 0, instrument_id = 0, session_id = 0;
+  uint8_t side = 0, ord_type = 0, time_in_force = 0, stp = 0, ord_status = 0;
+  bool is_resting : 1 = false, is_waiting : 1 = false, is_parked : 1 = false, is_open : 1 = false;
+  bool is_day_trade : 1 = false;  // an execution of today made a day trade of it (R8.13)
+  bool is_kept : 1 = false;       // while a day ends: the next one still knows it (R10.1)
+  uint16_t flags = 0;
+  int64_t order_qty = 0, cum_qty = 0, leaves_qty = 0, price = 0;
+
+  u128 cum_notional = 0;
+  const Remembered* name = nullptr;
+  uint64_t entry_ts_ns = 0, last_ts_ns = 0;
+  Ref<Order> prev, next;            // its queue
+  Ref<Order> prev_open, next_open;  // the open orders of its account over its session
+  Ref<Level> level;
+  Ref<Extras> own_extras;
+
+  const Extras& extras() const { return own_extras ? *own_extras : kNoExtras; }
+  const OrderTerms& terms() const { return extras().terms; }
+  [[gnu::always_inline]] bool has_terms() const { return own_extras && terms() != kNoTerms; }
+  uint64_t linked_id() const { return own_extras ? own_extras->linked_id : 0; }
+  int64_t cap_price() const { return extras().cap_price; }
+  uint64_t place() const { return extras().place; }
+  int64_t display_qty() const { return terms().display_qty; }
+  bool is_buy() const { return side == Side::BUY_; }
+  bool is_midpoint() const { return terms().peg == PegType::MIDPOINT_; }
+  bool is_whole() const { return flags & OrderFlag::ALL_OR_NONE_; }
+  // Not displayed (R3.3, R4.6): hidden, all-or-none or midpoint peg.
+  bool is_dark() const {
+    constexpr int dark = OrderFlag::HIDDEN_ | OrderFlag::ALL_OR_NONE_ | OrderFlag::DARK_BOOK_;
+    return (flags & dark) || is_midpoint();
+  }
+  // Others' commands set it in motion, or make the engine look at it (R3.5).
+  [[gnu::always_inline]] bool is_contingent() const {
+    constexpr int flagged = OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_;
+    if (ord_type == OrdType::LIMIT_ && !(flags & flagged) && !own_extras) [[likely]] return false;
+    return lockstep::is_contingent(ord_type, flags, terms());
+  }
+  bool in_dark_book() const { return flags & OrderFlag::DARK_BOOK_; }
+  // The price that its open quantity is reserved at (R8.11); a peg to buy gives nothing back.
+  [[gnu::always_inline]] int64_t reserved_price() const {
+    if (ord_type == OrdType::PEGGED_ && is_buy()) return std::max(price, extras().worst_price);
+    return price ? price : extras().worst_price;
+  }
+  // Its open quantity at that price, in price units.
+  i128 open_value() const { return static_cast<i128>(leaves_qty) * reserved_price(); }
+  // Takes part in an uncross (R6.3).
+  bool is_auctioned() const { return !is_whole() && !is_midpoint(); }
+  // What an incoming order meets at once.
+  int64_t meets_qty() const { return display_qty() ? own_extras->shown_qty : leaves_qty; }
+  // The worst price at which it executes now, 0 = any.
+  int64_t limit() const { return price ? price : cap_price(); }
+  std::string_view cl_ord_id() const { return name->name(); }
+
+  [[gnu::always_inline]] OrderState state() const {
+    if (leaves_qty && order_qty != cum_qty + leaves_qty)
+      broken("order_qty_is_cum_plus_leaves order_id=", order_id);
+    return {order_id,  member_id, account_id, instrument_id, session_id,   side,
+            ord_type,  time_in_force, stp,    ord_status,    flags,        order_qty,
+            cum_qty,   leaves_qty, price,     extras().expire_ts_ns, cum_notional, cl_ord_id()};
+  }
+  void fill(int64_t at, int64_t qty, uint64_t now_ns) {
+    cum_qty += qty;
+    cum_notional += static_cast<u128>(at) * static_cast<u128>(qty);
+    leaves_qty -= qty;
+    ord_status = leaves_qty ? OrdStatus::PARTIALLY_FILLED_ : OrdStatus::FILLED_;
+    last_ts_ns = now_ns;
+  }
+};
+
+static_assert(sizeof(Order) == 128);
+
+// An intrusive queue, oldest first.
+struct Queue {
+  Order* head = nullptr;
+  Order* tail = nullptr;
+  uint32_t count = 0;
+
+  [[gnu::always_inline]] void push(Order* o) {
+    o->prev = tail;
+    o->next = nullptr;
+    if (tail)
+      tail->next = o;
+    else
+      head = o;
+    tail = o;
+    ++count;
+  }
+  [[gnu::always_inline]] void remove(Order* o) {
+    Order *before = o->prev, *after = o->next;
+    if (before)
+      before->next = after;
+    else
+      head = after;
+    if (after)
+      after->prev = before;
+    else
+      tail = before;
+    o->prev = o->next = nullptr;
+    --count;
+  }
+};
+
+// Which members occur in a page of orders, by the last bits of their ids: none is missed, and up to
+// 1024 members are told apart. Whoever looks for the orders of one passes over the other pages.
+class MemberMarks {
+ public:
+  void add(uint32_t member_id) { word(member_id) |= bit(member_id); }
+  bool may_have(uint32_t member_id) const {
+    return !member_id || (words_[member_id / 64 % kWords] & bit(member_id));
+  }
+
+ private:
+  static constexpr size_t kWords = 16;
+  static uint64_t bit(uint32_t member_id) { return uint64_t{1} << member_id % 64; }
+  uint64_t& word(uint32_t member_id) { return words_[member_id / 64 % kWords]; }
+  uint64_t words_[kWords] = {};
+};
+
+// Orders by an id that counts up: pages of references, found by shift and mask.
+template <class T>
+class IdMap {
+ public:
+  explicit IdMap(Region& region) : pages_(region) {}
+
+  size_t size() const { return size_; }
+  [[gnu::always_inline]] T* find(uint64_t id) const {
+    const Page* page = page_of(id);
+    return page ? page->at[id & kMask].get() : nullptr;
+  }
+  void prefetch(uint64_t id) const {
+    if (const Page* page = page_of(id)) lockstep::prefetch(&page->at[id & kMask]);
+  }
+  // Under an id that has none yet.
+  [[gnu::always_inline]] void put(uint64_t id, T* value) {
+    uint64_t no = id >> kShift;
+    if (table_.empty()) first_ = no;
+    uint64_t apart = no < first_ ? first_ - no : no - first_;
+    if (apart > kPagesMax) throw Invariant("order ids lie too far apart");
+    if (no < first_) {
+      table_.insert(table_.begin(), apart, nullptr);
+      first_ = no;
+    } else if (apart >= table_.size()) {
+      table_.resize(apart + 1);
+    }
+    Page*& page = table_[no - first_];
+    if (!page) page = pages_.take();
+    page->at[id & kMask] = value;
+    page->members.add(value->member_id);
+    ++size_;
+  }
+  void clear() {
+    for (Page* page : table_)
+      if (page) pages_.give(page);
+    table_.clear();
+    size_ = 0;
+  }
+  // By id.
+  template <class F>
+  void each(F&& f) const {
+    each_from(0, 0, [&](T* value) {
+      f(value);
+      return true;
+    });
+  }
+  // By id, for as long as `f` wants more; pages without orders of the member (0 = any) are left out.
+  template <class F>
+  void each_from(uint64_t id, uint32_t member_id, F&& f) const {
+    for (uint64_t no = std::max(id >> kShift, first_); no - first_ < table_.size(); ++no) {
+      const Page* page = table_[no - first_];
+      if (!page || !page->members.may_have(member_id)) continue;
+      for (uint64_t at = no == id >> kShift ? id & kMask : 0; at <= kMask; ++at)
+        if (T* value = page->at[at])
+          if (!f(value)) return;
+    }
+  }
+
+ private:
+  static constexpr int kShift = 12;
+  static constexpr uint64_t kMask = (1 << kShift) - 1;
+  static constexpr uint64_t kPagesMax = 1 << 24;
+  struct alignas(64) Page {
+    Ref<T> at[1 << kShift];
+    MemberMarks members;
+  };
+  const Page* page_of(uint64_t id) const {
+    uint64_t no = (id >> kShift) - first_;
+    return no < table_.size() ? table_[no] : nullptr;
+  }
+
+  Pool<Page> pages_;
+  std::vector<Page*> table_;
+  uint64_t first_ = 0;
+  size_t size_ = 0;
+};
+
+}  // namespace lockstep

@@ -1,0 +1,126 @@
+// The waiting stops of one instrument, sorted by the price that moves them (R4.7).
+//
+// A print finds the stops that it triggers, and the trailing stops that it moves, in O(log n) each.
+// Invariant: a waiting stop is either under its stop price or among the triggered.
+#pragma once
+
+#include "book/order.hpp"
+#include "memory/sorted.hpp"
+
+namespace lockstep {
+
+inline constexpr int64_t kWholeBp = 10'000;
+
+// The stop price `trail` away from `price`, on the tick that is further away.
+inline i128 trailed(int side, i128 tick, i128 price, i128 trail, int unit) {
+  bool buying = side == Side::BUY_;
+  i128 away;
+  if (unit == TrailUnit::BASIS_POINTS_)
+    away = buying ? ceil_div(price * (kWholeBp + trail), kWholeBp)
+                  : floor_div(price * (kWholeBp - trail), kWholeBp);
+  else
+    away = buying ? price + trail : price - trail;
+  return buying ? ceil_div(away, tick) * tick : floor_div(away, tick) * tick;
+}
+
+// The print that moves a trailing stop: lowest for a sell, highest for a buy (may be < 1).
+inline i128 moving_price(const Order* o, i128 tick) {
+  const OrderTerms& t = o->terms();
+  bool bp = t.trail_unit == TrailUnit::BASIS_POINTS_;
+  if (o->is_buy()) {
+    i128 target = static_cast<i128>(t.stop_price) - tick;
+    return bp ? floor_div(target * kWholeBp, static_cast<i128>(kWholeBp) + t.trail)
+              : target - t.trail;
+  }
+  i128 target = static_cast<i128>(t.stop_price) + tick;
+  return bp ? ceil_div(target * kWholeBp, static_cast<i128>(kWholeBp) - t.trail)
+            : target + t.trail;
+}
+
+// An order in a set that is sorted by a price, then by age.
+struct PricedOrder {
+  int64_t price;
+  uint64_t order_id;
+  Order* order;
+  auto operator<=>(const PricedOrder&) const = default;
+};
+
+struct TriggeredStop {
+  int64_t passed;  // distance by which the prints passed the stop price, negative
+  uint64_t order_id;
+  int64_t trigger_price;
+  Order* order;
+  auto operator<=>(const TriggeredStop&) const = default;
+};
+
+// Where a stop stands in the index is kept in its extras.
+class StopIndex {
+ public:
+  Sorted<TriggeredStop> triggered;
+
+  bool empty() const { return triggered.empty() && buys_.empty() && sells_.empty(); }
+  void add(Order* o, int64_t tick) {
+    Extras& e = *o->own_extras;
+    (o->is_buy() ? buys_ : sells_).insert({e.terms.stop_price, o->order_id, o});
+    if (!e.terms.trail) return;
+    // No print lies outside these bounds.
+    e.moving_price = static_cast<int64_t>(std::clamp<i128>(moving_price(o, tick), 0, kPriceMax + 1));
+    (o->is_buy() ? falling_ : rising_).insert({e.moving_price, o->order_id, o});
+  }
+  void add_triggered(Order* o, int64_t passed, int64_t trigger_price) {
+    o->own_extras->passed = passed;
+    o->own_extras->trigger_price = trigger_price;
+    triggered.insert({passed, o->order_id, trigger_price, o});
+  }
+  void discard(Order* o) {
+    Extras& e = *o->own_extras;
+    if (e.trigger_price) {
+      triggered.erase({e.passed, o->order_id, e.trigger_price, o});
+      e.trigger_price = 0;
+      return;
+    }
+    (o->is_buy() ? buys_ : sells_).erase({e.terms.stop_price, o->order_id, o});
+    if (e.terms.trail) (o->is_buy() ? falling_ : rising_).erase({e.moving_price, o->order_id, o});
+  }
+  // All that wait, in no order.
+  template <class F>
+  void each(F&& f) const {
+    for (auto& stop : buys_) f(stop.order);
+    for (auto& stop : sells_) f(stop.order);
+    for (auto& stop : triggered) f(stop.order);
+  }
+  // Stops watching, and hands over, the stops that a print triggers: buy <= price <= sell. What is
+  // handed over holds until the next print.
+  const std::vector<Order*>& take_triggered_by(int64_t price) {
+    found_.clear();
+    find_up_to(buys_, price);
+    find_from(sells_, price);
+    for (Order* o : found_) discard(o);
+    return found_;
+  }
+  // The trailing stops that a print moves, in no order.
+  const std::vector<Order*>& moved_by(int64_t price) {
+    found_.clear();
+    find_from(falling_, price);
+    find_up_to(rising_, price);
+    return found_;
+  }
+
+ private:
+  void find_up_to(const Sorted<PricedOrder>& stops, int64_t price) {
+    for (auto& stop : stops) {
+      if (stop.price > price) return;
+      found_.push_back(stop.order);
+    }
+  }
+  void find_from(const Sorted<PricedOrder>& stops, int64_t price) {
+    for (auto it = stops.lower_bound({price, 0, nullptr}); it != stops.end(); ++it)
+      found_.push_back(it->order);
+  }
+
+  Sorted<PricedOrder> buys_, sells_;      // by stop price
+  Sorted<PricedOrder> falling_, rising_;  // trailing stops, by the print that moves them
+  std::vector<Order*> found_;
+};
+
+}  // namespace lockstep

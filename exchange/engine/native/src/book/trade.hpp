@@ -1,0 +1,61 @@
+// R4.2, R6.3: one execution: what a trade changes, in continuous matching and in an auction alike.
+#pragma once
+
+#include "book/late_trades.hpp"
+#include "accounts/trade_booking.hpp"
+
+namespace lockstep {
+
+// R7.2: notes the trade for the dynamic reference.
+inline void leave_trail(State& s, Listing& l, int64_t price) {
+  SessionState& session = l.session;
+  session.has_traded = true;
+  if (!session.rules.dynamic_band_bp) return;
+  auto& trail = session.trail;
+  if (!trail.empty() && trail.back().first == s.now_ns()) trail.pop_back();
+  if (trail.empty() || trail.back().second != price) trail.push_back({s.now_ns(), price});
+  i128 old = static_cast<i128>(s.now_ns()) - static_cast<i128>(session.rules.dynamic_window_ns);
+  while (trail.size() > 1 && static_cast<i128>(trail[1].first) <= old) trail.pop_front();
+}
+
+// Carries out a trade that is decided. Filled orders leave queues and indexes.
+inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
+                    int aggressor) {
+  Listing& l = *s.listing(buy->instrument_id);
+  Order* incoming = sell->side == aggressor ? sell : buy;
+  Order* resting = incoming == sell ? buy : sell;
+  uint64_t linked[2] = {incoming->linked_id(), resting->linked_id()};
+  for (Order* o : {resting, incoming}) {
+    if (o->is_resting && o->in_dark_book())
+      l.dark.lower(o, qty);
+    else if (o->is_resting)
+      l.book.execute(o, qty);
+    s.amend(o, [&] { o->fill(price, qty, s.now_ns()); });
+  }
+  for (Order* o : {resting, incoming})
+    if (!o->leaves_qty) s.leave(o, OrdStatus::FILLED_);
+  uint64_t trade_id = ++s.head.last_trade_id;
+  if (!buy->in_dark_book()) {
+    l.record_print(price, qty);
+    s.stakes.mark_may_move(l);
+    note_late_trade(l.session.late, s.now_ns(), trade_id, price, qty,
+                    l.session.rules.min_closing_qty);
+    leave_trail(s, l, price);
+  }
+  out.emit(Trade{trade_id, l.id(), price, qty, static_cast<uint8_t>(aggressor), buy->state(),
+                 sell->state()});
+  size_t moved_before = s.moved.size();
+  settle(s, out, l, trade_id, price, qty, aggressor, buy, sell);
+  for (uint64_t id : linked) {
+    if (!id) continue;
+    Order* other = s.orders.find(id);
+    if (other->leaves_qty) cancel(s, out, other, CancelReason::LINKED_ORDER_EXECUTED_);
+  }
+  if (!s.reduce_only.empty()) {
+    trim(s, out, buy->account_id, l.id());
+    trim(s, out, sell->account_id, l.id());
+    s.moved.resize(moved_before);  // theirs are in line
+  }
+}
+
+}  // namespace lockstep

@@ -1,0 +1,175 @@
+// The trades of the day by a gapless id, packed: of each number only the bytes that it has.
+//
+// What is written stays as it is: trades that were busted or corrected stand beside it, and a split
+// makes all trades before it final at once.
+#pragma once
+
+#include <bit>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "memory/arena.hpp"
+#include "records.gen.hpp"
+
+namespace lockstep {
+
+// TradeRecord::status; final: its instrument has changed since.
+inline constexpr uint8_t kStands = 0, kBusted = 1, kFinal = 2;
+
+class TradeLog {
+ public:
+  explicit TradeLog(const std::deque<std::string>& currencies) : currencies_(currencies) {}
+
+  uint64_t next_id() const { return first_id_ + size_; }
+  // Forgets all; the next trade has this id.
+  void begin(uint64_t first_id) {
+    first_id_ = first_id;
+    size_ = 0;
+    marks_.clear();
+    changed_.clear();
+    finals_.clear();
+    if (bytes_.end() != bytes_.begin()) bytes_.clear();
+  }
+  // The trade `next_id`; `currency` is the number of its currency.
+  void add(const TradeRecord& r, uint32_t currency) {
+    if (size_ % kMarked == 0) marks_.push_back(static_cast<size_t>(bytes_.end() - bytes_.begin()));
+    uint64_t words[kWords] = {static_cast<uint64_t>(r.price),
+                              static_cast<uint64_t>(r.qty),
+                              r.buy_order_id,
+                              r.sell_order_id,
+                              r.buy_account_id,
+                              r.sell_account_id,
+                              r.instrument_id,
+                              r.scale};
+    bool is_narrow = r.price == r.executed_price && r.qty == r.executed_qty;
+    for (size_t i = 0; i < 4; ++i) is_narrow &= pack(amount(r, i), words + 8 + 2 * i);
+    if (!is_narrow) changed_[next_id()] = r;
+    uint8_t* head = bytes_.take(kHead + sizeof words);
+    uint8_t* at = head + kHead;
+    uint64_t lengths = 0;
+    for (size_t i = 0; i < kWords; ++i) {
+      if (!words[i]) continue;
+      auto length = static_cast<unsigned>(std::bit_width(words[i]) + 7) / 8;
+      lengths |= static_cast<uint64_t>(length) << (4 * i);
+      std::memcpy(at, &words[i], 8);
+      at += length;
+    }
+    uint32_t rest = currency << 8 | (r.day_trades & 3u) << 5 |
+                    static_cast<uint32_t>(r.is_future != 0) << 4 |
+                    static_cast<uint32_t>(r.status & 3) << 2 | (r.aggressor & 3u);
+    std::memcpy(head, &lengths, 8);
+    std::memcpy(head + 8, &rest, 4);
+    bytes_.cut(at);
+    ++size_;
+  }
+  std::optional<TradeRecord> find(uint64_t id) const {
+    uint64_t place = id - first_id_;
+    if (place >= size_) return {};
+    const uint8_t* at = bytes_.begin() + marks_[place / kMarked];
+    for (uint64_t i = place % kMarked; i; --i) at = after(at);
+    return read(at, id);
+  }
+  // In the place of the trade that has its id.
+  void change(const TradeRecord& r) { changed_[r.trade_id] = r; }
+  // No trade of this instrument until now can be busted or corrected any more.
+  void finish(uint32_t instrument_id) {
+    for (auto& [id, r] : changed_)
+      if (r.instrument_id == instrument_id && r.status == kStands) r.status = kFinal;
+    finals_[instrument_id] = next_id();
+  }
+  // The newest trade for which `f` is true.
+  template <class F>
+  std::optional<TradeRecord> newest(F&& f) const {
+    for (size_t block = marks_.size(); block--;) {
+      const uint8_t* places[kMarked];
+      const uint8_t* at = bytes_.begin() + marks_[block];
+      size_t first = block * kMarked, count = 0;
+      for (; count < kMarked && first + count < size_; at = after(at)) places[count++] = at;
+      while (count--)
+        if (TradeRecord r = read(places[count], first_id_ + first + count); f(r)) return r;
+    }
+    return {};
+  }
+  template <class F>
+  void each(F&& f) const {
+    const uint8_t* at = bytes_.begin();
+    for (uint64_t id = first_id_; id < next_id(); ++id, at = after(at)) f(read(at, id));
+  }
+
+ private:
+  static constexpr size_t kWords = 16, kHead = 12;
+  static constexpr size_t kMarked = 16;  // of so many trades the place of one is known
+
+  static const Int256& amount(const TradeRecord& r, size_t i) {
+    return i == 0 ? r.buy_realised : i == 1 ? r.sell_realised : i == 2 ? r.buy_fee : r.sell_fee;
+  }
+  // An amount in two words, the sign last, so that small ones are short; false if it needs more.
+  static bool pack(const Int256& v, uint64_t* to) {
+    uint64_t sign = v.negative() ? ~0ull : 0;
+    to[0] = v.w[0] << 1 ^ sign;
+    to[1] = (v.w[1] << 1 | v.w[0] >> 63) ^ sign;
+    return v.w[2] == sign && v.w[3] == sign && (v.w[1] ^ sign) >> 63 == 0;
+  }
+  static Int256 unpack(const uint64_t* from) {
+    u128 packed = static_cast<u128>(from[1]) << 64 | from[0];
+    return static_cast<i128>((packed >> 1) ^ -(packed & 1));
+  }
+  static const uint8_t* after(const uint8_t* at) {
+    constexpr uint64_t nibbles = 0x0F0F0F0F0F0F0F0Full, ones = 0x0101010101010101ull;
+    auto lengths = load<uint64_t>(at);
+    uint64_t pairs = (lengths & nibbles) + (lengths >> 4 & nibbles);
+    return at + kHead + (pairs * ones >> 56);
+  }
+  TradeRecord read(const uint8_t* at, uint64_t id) const {
+    if (!changed_.empty())
+      if (auto found = changed_.find(id); found != changed_.end()) return found->second;
+    auto lengths = load<uint64_t>(at);
+    auto rest = load<uint32_t>(at + 8);
+    at += kHead;
+    uint64_t words[kWords];
+    for (uint64_t& word : words) {
+      size_t length = lengths & 15;
+      word = length ? load<uint64_t>(at) & ~0ull >> (64 - 8 * length) : 0;
+      lengths >>= 4;
+      at += length;
+    }
+    TradeRecord r;
+    r.trade_id = id;
+    r.price = static_cast<int64_t>(words[0]);
+    r.qty = static_cast<int64_t>(words[1]);
+    r.buy_order_id = words[2];
+    r.sell_order_id = words[3];
+    r.buy_account_id = static_cast<uint32_t>(words[4]);
+    r.sell_account_id = static_cast<uint32_t>(words[5]);
+    r.instrument_id = static_cast<uint32_t>(words[6]);
+    r.scale = words[7];
+    r.buy_realised = unpack(words + 8);
+    r.sell_realised = unpack(words + 10);
+    r.buy_fee = unpack(words + 12);
+    r.sell_fee = unpack(words + 14);
+    r.aggressor = rest & 3;
+    r.status = rest >> 2 & 3;
+    r.is_future = rest >> 4 & 1;
+    r.day_trades = rest >> 5 & 3;
+    r.executed_price = r.price;
+    r.executed_qty = r.qty;
+    r.currency = currencies_[rest >> 8];
+    if (r.status == kStands && !finals_.empty())
+      if (auto found = finals_.find(r.instrument_id); found != finals_.end() && id < found->second)
+        r.status = kFinal;
+    return r;
+  }
+
+  const std::deque<std::string>& currencies_;
+  Arena bytes_;
+  std::vector<size_t> marks_;
+  std::map<uint64_t, TradeRecord> changed_;  // by id: busted, corrected, or not to be packed
+  std::map<uint32_t, uint64_t> finals_;      // by instrument: the first trade that is not final
+  uint64_t first_id_ = 1;
+  size_t size_ = 0;
+};
+
+}  // namespace lockstep

@@ -1,0 +1,57 @@
+// R7.3: the circuit breaker: declines below the reference price, three levels.
+#pragma once
+
+#include "control/phase_change.hpp"
+
+namespace lockstep {
+
+inline constexpr int kLastLevel = 3;
+
+inline void halt_by_breaker(State& s, Emitter& out, Listing& l, const BreakerTripped& tripped) {
+  SessionState& session = l.session;
+  uint64_t reopen_ns = tripped.reopen_ts_ns;
+  if (is_open_phase(l.phase)) {
+    std::string reason = "circuit breaker level " + std::to_string(tripped.level);
+    move(s, out, l, Phase::HALTED_, {kByEngine, reason});
+  }
+  forget_reopening(s, l);
+  if (reopen_ns) {
+    session.reopen_ns = reopen_ns;
+    s.timers.insert({reopen_ns, TimerKind::REOPENING, l.id()});
+    bool is_alone = tripped.scope == BreakerScope::INSTRUMENT_;
+    session.holds |= is_alone ? HaltScope::BREAKER_ : HaltScope::MARKET_BREAKER_;
+  } else {
+    session.is_barred = true;
+  }
+}
+// R7.3: levels 1 and 2 halt nothing shortly before continuous trading ends, nor after it.
+inline bool is_after_cutoff(const State& s, const Listing& l) {
+  if (l.phase == Phase::CLOSING_AUCTION_ || l.phase == Phase::POST_CLOSE_) return true;
+  const SessionState& session = l.session;
+  return l.phase == Phase::CONTINUOUS_ && !session.schedule.empty() &&
+         static_cast<i128>(s.now_ns()) >= static_cast<i128>(session.schedule.front().ts_ns) -
+                                              static_cast<i128>(session.rules.breaker_cutoff_ns);
+}
+
+// Trips the breaker if `price` is low enough for a level that did not trip today.
+inline void watch_decline(State& s, Emitter& out, Listing& l, int64_t price) {
+  const TradingRules& rules = l.session.rules;
+  int64_t reference = l.instrument.reference_price;
+  if (rules.breaker_scope == BreakerScope::NONE_ || price >= reference) return;
+  i128 decline = (static_cast<i128>(reference) - price) * 10'000;
+  int level = 0;
+  for (uint32_t bp : {rules.breaker_1_bp, rules.breaker_2_bp, rules.breaker_3_bp})
+    level += decline >= static_cast<i128>(reference) * bp;
+  if (!level || l.session.levels_tripped >> level) return;
+  if (level < kLastLevel && is_after_cutoff(s, l)) return;
+  l.session.levels_tripped = static_cast<uint8_t>((2 << level) - 1);
+  uint64_t reopen_ns = level < kLastLevel ? later(s.now_ns(), rules.breaker_halt_ns) : 0;
+  BreakerTripped tripped{rules.instrument_id, static_cast<uint8_t>(level), rules.breaker_scope,
+                         price, reference, reopen_ns};
+  out.emit(tripped);
+  if (rules.breaker_scope == BreakerScope::INSTRUMENT_) return halt_by_breaker(s, out, l, tripped);
+  for (Listing* each : s.all_listings())
+    if (!each->is_retired()) halt_by_breaker(s, out, *each, tripped);
+}
+
+}  // namespace lockstep

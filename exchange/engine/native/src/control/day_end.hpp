@@ -1,0 +1,43 @@
+// R2, R6.6, R10.1: the end of the trading day.
+#pragma once
+
+#include "auctions/call_end.hpp"
+
+namespace lockstep {
+
+inline std::vector<Order*> day_orders(State& s, const std::vector<Listing*>& scope) {
+  auto orders = s.of_instruments(scope);
+  std::erase_if(orders, [](Order* o) {
+    int tif = o->time_in_force;
+    return tif != TimeInForce::DAY_ && tif != TimeInForce::AT_THE_OPENING_ &&
+           tif != TimeInForce::AT_THE_CLOSE_;
+  });
+  return orders;
+}
+inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*>& scope) {
+  auto orders = day_orders(s, scope);
+  Exodus exodus(s, orders);
+  for (Order* o : orders) expire(s, out, o, CancelReason::END_OF_DAY_);
+}
+inline void end_trading_day(State& s, Emitter& out, uint64_t ended_ns) {
+  expire_day_orders(s, out, s.all_listings());
+  for (auto& each : s.listings) {
+    Listing& l = *each;
+    int64_t tick = l.instrument.tick_size;
+    int64_t price = closing_price(l).first / tick * tick;
+    if (price && price != l.instrument.reference_price && !l.is_retired()) {
+      l.instrument.reference_price = price;
+      out.emit(InstrumentChanged{0, l.instrument});
+    }
+    l.session.auction_close = 0;
+    l.session.levels_tripped = 0;
+    l.session.has_traded = l.session.is_barred = false;
+    l.session.late.clear();
+    s.calls_touched.insert(l.id());
+  }
+  settle_variation(s, out);
+  s.begin_trading_day(ended_ns);
+  out.emit(TradingDayChanged{s.head.trading_day});
+}
+
+}  // namespace lockstep

@@ -1,0 +1,172 @@
+// An instrument with everything of it that moves.
+#pragma once
+
+#include "book/order_book.hpp"
+#include "dark/dark_book.hpp"
+#include "book/late_trades.hpp"
+#include "control/session_state.hpp"
+#include "book/stop_index.hpp"
+
+namespace lockstep {
+
+struct Stake;  // valuation_cache.hpp
+
+// Prices no further than `bp` basis points from a reference; 0 of either = all prices.
+struct Band {
+  int64_t reference = 0;
+  uint32_t bp = 0;
+
+  bool holds(i128 price) const {
+    if (!bp || !reference) return true;
+    i128 apart = price > reference ? price - reference : reference - price;
+    return apart * 10'000 <= static_cast<i128>(reference) * bp;
+  }
+  // The last price inside, up or down.
+  int64_t end(int side) const {
+    i128 width = static_cast<i128>(reference) * bp / 10'000;
+    if (side == Side::BUY_) return static_cast<int64_t>(std::min<i128>(reference + width, kPriceMax));
+    return static_cast<int64_t>(std::max<i128>(reference - width, 1));
+  }
+  // The price itself if it is allowed, else the last tick inside; there may be none.
+  int64_t nearest(int64_t price, int64_t tick) const {
+    if (holds(price)) return price;
+    i128 low = (static_cast<i128>(end(Side::SELL_)) + tick - 1) / tick * tick;
+    return price > reference ? end(Side::BUY_) / tick * tick : static_cast<int64_t>(low);
+  }
+};
+
+// An order in a set that is sorted by age.
+struct AgedOrder {
+  uint64_t order_id;
+  Order* order;
+  auto operator<=>(const AgedOrder&) const = default;
+};
+
+// A reduce-only order, among those of its account in its instrument.
+struct Reducer {
+  uint32_t instrument_id, account_id;
+  uint64_t order_id;
+  Order* order;
+  auto operator<=>(const Reducer&) const = default;
+  bool is_of(uint32_t account, uint32_t instrument) const {
+    return account_id == account && instrument_id == instrument;
+  }
+};
+
+// Orders in a call, and what they cannot execute (R6.2).
+using Idle = std::vector<std::pair<Order*, int64_t>>;
+
+// An instrument with what moves.
+struct Listing {
+  uint8_t phase = Phase::CLOSED_;
+  bool is_special = false;  // has, or had, orders that what others do may set in motion
+  bool has_idle = false;    // `idle_reducers` knows any
+  bool is_mark_kept = false;  // `Stakes` wants to hear that `kept_mark` may be out of date
+  uint32_t currency_id = 0;
+  uint64_t scale64 = 0;
+  uint32_t open_count = 0;
+  int64_t last_price = 0, last_qty = 0;
+  Instrument instrument;
+  Book book;
+  Notes<int64_t> prints;  // trades that the stops have not seen
+  int64_t kept_mark = 0;   // `quoted_mark`, as `marked` were valued at it
+  uint64_t marked_in = 0;  // the era of `Stakes` in which that holds
+  std::vector<Stake*> marked;
+  SessionState session;
+  Int256 scale;  // cash units per price unit and base unit
+  int64_t peg_bid = 0, peg_ask = 0;
+  Sorted<AgedOrder> pegs;
+  Sorted<AgedOrder> pairs;  // the later order of each live OCO
+  Sorted<PricedOrder> whole_bids, whole_asks;
+  StopIndex stops;
+  DarkBook dark;
+  std::string symbol, currency, mic;
+  // By account, what its reduce-only orders cannot execute in this call. It stands for as long as
+  // nothing of the account changes: others do not pay for the many orders that it may have.
+  std::map<uint32_t, Idle> idle_reducers;
+
+  Listing(uint32_t id, Levels& levels, Notes<uint32_t>& dirty,
+          std::set<uint32_t>& dark_touched)
+      : book(id, levels, dirty), dark(id, dark_touched) {
+    session.rules = default_rules(id);
+  }
+  uint32_t id() const { return instrument.instrument_id; }
+  void set(const Instrument& i) {
+    forget_idle();
+    std::string s(i.symbol), c(i.currency), m(i.mic);
+    instrument = i;
+    symbol = s;
+    currency = c;
+    mic = m;
+    instrument.symbol = symbol;
+    instrument.currency = currency;
+    instrument.mic = mic;
+    uint64_t cash = static_cast<uint64_t>(i.contract_multiplier);
+    for (int n = i.qty_decimals; n < 9; ++n) cash *= 10;
+    scale64 = cash;
+    scale = Int256(cash);
+  }
+  [[gnu::always_inline]] void forget_idle(uint32_t account_id) {
+    if (has_idle) [[unlikely]] idle_reducers.erase(account_id);
+  }
+  void forget_idle() {
+    idle_reducers.clear();
+    has_idle = false;
+  }
+  // All open orders, in no order; not the one that is trading now.
+  template <class F>
+  void each_open(F&& f) const {
+    auto queue = [&](const Queue& q) {
+      for (Order* o = q.head; o; o = o->next) f(o);
+    };
+    for (const BookSide* side : {&book.bids, &book.asks}) {
+      queue(side->market);
+      for (auto& rung : side->rungs) {
+        queue(rung.level->queue);
+        queue(rung.level->dark);
+      }
+    }
+    queue(book.parked);
+    queue(dark.bids.orders);
+    queue(dark.offers.orders);
+    stops.each(f);
+    for (auto [id, o] : pegs)
+      if (o->is_open && !o->is_resting) f(o);
+  }
+  Sorted<PricedOrder>& whole(int side) { return side == Side::BUY_ ? whole_bids : whole_asks; }
+  void record_print(int64_t price, int64_t qty) {
+    last_price = price;
+    last_qty = qty;
+    prints.push_back(price);
+  }
+  // The last price of today, else the reference price; 0 = there is none.
+  int64_t mark() const {
+    int64_t reference = instrument.reference_price;
+    return session.has_traded || !reference ? last_price : reference;
+  }
+  // The price that positions are valued at: the mark, held within the displayed bid and ask. Quotes
+  // move it towards what was paid only: the reference price and the average of late trades.
+  int64_t quoted_mark() const {
+    int64_t found = mark();
+    const int64_t bid = book.shown().bid, ask = book.shown().ask;
+    bool is_market = phase == Phase::CONTINUOUS_ && bid && bid < ask;
+    if (!found || !is_market || (bid <= found && found <= ask)) return found;
+    int64_t reference = instrument.reference_price, average = average_price(session.late, 1);
+    auto [low, high] = std::minmax({found, reference ? reference : found, average ? average : found});
+    return found < bid ? std::min(bid, high) : std::max(ask, low);
+  }
+  bool is_future() const { return instrument.asset_class == AssetClass::FUTURE_; }
+  bool is_retired() const { return instrument.status == InstrumentStatus::RETIRED_; }
+  // R7.1.
+  Band band() const { return {instrument.reference_price, instrument.static_band_bp}; }
+};
+
+// Whether the closing call runs, or a halt interrupts it.
+inline bool is_in_closing_call(const Listing& l) {
+  return l.phase == Phase::CLOSING_AUCTION_ || l.session.halted_from == Phase::CLOSING_AUCTION_;
+}
+inline bool is_parked(const Listing& l, const Order* o) {
+  return o->time_in_force == TimeInForce::AT_THE_CLOSE_ && !is_in_closing_call(l);
+}
+
+}  // namespace lockstep

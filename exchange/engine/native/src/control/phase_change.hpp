@@ -1,0 +1,79 @@
+// R2: the step from one phase to another, and what always goes with it.
+#pragma once
+
+#include "orders/removal.hpp"
+#include "control/phase_table.hpp"
+
+namespace lockstep {
+
+inline void stop_call_timers(State& s, Listing& l) {
+  SessionState& session = l.session;
+  s.timers.erase({session.call_end_ns, TimerKind::CALL_END, l.id()});
+  s.timers.erase({session.uncross_ns, TimerKind::CALL_UNCROSS, l.id()});
+  session.call_length_ns = session.call_end_ns = session.uncross_ns = 0;
+  session.next_phase = 0;
+}
+
+// AT_THE_CLOSE orders are in the book during the closing call, else parked beside it.
+inline void park_or_gather(State& s, Listing& l, bool was_closing) {
+  bool is_closing = is_in_closing_call(l);
+  if (is_closing == was_closing) return;
+  if (!is_closing) {
+    for (Order* o : s.select(0, 0, l.id(), 0))
+      if (o->time_in_force == TimeInForce::AT_THE_CLOSE_) {
+        l.book.remove(o);
+        l.book.park(o);
+      }
+    return;
+  }
+  std::vector<Order*> parked;
+  for (Order* o = l.book.parked.head; o; o = o->next) parked.push_back(o);
+  for (Order* o : parked) {
+    l.book.remove(o);
+    l.book.add(o);
+  }
+}
+// Lets the reopening of a halted instrument lead to another phase.
+inline void lead_to(State& s, Listing& l, int phase) {
+  bool was_closing = is_in_closing_call(l);
+  l.session.halted_from = static_cast<uint8_t>(phase);
+  park_or_gather(s, l, was_closing);
+}
+
+// The breaker's halt holds an instrument no longer.
+inline void forget_reopening(State& s, Listing& l) {
+  SessionState& session = l.session;
+  if (!session.reopen_ns) return;
+  s.timers.erase({session.reopen_ns, TimerKind::REOPENING, l.id()});
+  session.reopen_ns = 0;
+  session.holds &= ~kBreakers;
+}
+
+// The one place that assigns a phase, and what always goes with it.
+inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
+  int previous = l.phase;
+  bool was_closing = is_in_closing_call(l);
+  SessionState& session = l.session;
+  stop_call_timers(s, l);
+  session.indicated = {};
+  l.forget_idle();
+  session.is_extended = false;
+  if (is_open_phase(phase)) forget_reopening(s, l);
+  if (phase != Phase::HALTED_)
+    session.halted_from = 0;
+  else if (previous != Phase::HALTED_)
+    session.halted_from = static_cast<uint8_t>(previous);
+  l.phase = static_cast<uint8_t>(phase);
+  s.stakes.mark_may_move(l);
+  if (phase == Phase::CONTINUOUS_ || previous == Phase::CONTINUOUS_) begin_crossings(s, l);
+  park_or_gather(s, l, was_closing);
+  out.emit_last(PhaseChanged{l.id(), static_cast<uint8_t>(phase), static_cast<uint8_t>(previous),
+                             why.first, why.second});
+}
+// R7.4: halts a closed instrument in the moment in which it would open into this phase.
+inline void hold_back(State& s, Emitter& out, Listing& l, int phase, std::string_view by) {
+  move(s, out, l, Phase::HALTED_, {by, "halted while closed"});
+  lead_to(s, l, phase);
+}
+
+}  // namespace lockstep

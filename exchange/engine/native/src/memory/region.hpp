@@ -1,0 +1,86 @@
+// One range of addresses for the objects of an engine, so that they refer to each other in 32 bits.
+#pragma once
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "load.hpp"
+#include "memory/pages.hpp"
+
+namespace lockstep {
+
+// Reserves addresses for all the memory there is, which costs nothing, and hands out memory in them
+// from front to back. A process has 128 TB of addresses, for as many engines as that gives.
+class Region {
+ public:
+  Region() : begin_(map_pages(size_, PROT_NONE, MAP_NORESERVE)) {}
+  Region(const Region&) = delete;
+  Region& operator=(const Region&) = delete;
+  ~Region() { munmap(begin_, size_); }
+
+  uint8_t* begin() const { return begin_; }
+  // Zeroed, right behind what was taken before; `size` is a multiple of a cache line.
+  void* take(size_t size) {
+    if (size > size_ - used_) throw std::bad_alloc();
+    used_ += size;
+    if (used_ > open_) [[unlikely]] open();
+    return begin_ + used_ - size;
+  }
+  // Gives all memory back.
+  void clear() { madvise(begin_, std::exchange(used_, 0), MADV_DONTNEED); }
+
+ private:
+  // Makes memory of the addresses up to `used_`, in huge pages once there is more than one: a small
+  // engine, as most tests have, would have one cleared whole for a few bytes.
+  [[gnu::cold, gnu::noinline]] void open() {
+    size_t size = (used_ - open_ + kHugePage - 1) / kHugePage * kHugePage;
+    if (mprotect(begin_ + open_, size, PROT_READ | PROT_WRITE) != 0) throw std::bad_alloc();
+    bool first = open_ == 0;
+    open_ += size;
+    if (first && size == kHugePage) return;
+    // Wishes: it holds without.
+    madvise(begin_, open_, MADV_HUGEPAGE);
+    if (open_ - size == kHugePage) madvise(begin_, kHugePage, kCollapse);
+  }
+  static constexpr int kCollapse = 25;  // MADV_COLLAPSE, since Linux 6.1: into a huge page, now
+  static size_t reserved() {
+    static const size_t memory = size_t(sysconf(_SC_PHYS_PAGES)) * size_t(sysconf(_SC_PAGESIZE));
+    return std::min(kBytesMax, (memory / kHugePage + 1) * kHugePage);
+  }
+  static constexpr size_t kBytesMax = size_t{1} << 37;  // as far as a Ref reaches
+  const size_t size_ = reserved();
+  uint8_t* begin_;
+  size_t used_ = 0, open_ = 0;
+};
+
+// A pointer of 32 bits to another object of the region: the distance in cache lines. What it stands
+// in and what it points to begin a cache line.
+template <class T>
+class Ref {
+ public:
+  Ref() = default;
+  Ref(const Ref&) = delete;
+  Ref& operator=(const Ref& other) { return *this = other.get(); }
+  Ref& operator=(T* to) {
+    distance_ = to ? static_cast<int32_t>((reinterpret_cast<intptr_t>(to) - line()) >> kShift) : 0;
+    return *this;
+  }
+  T* get() const {
+    return distance_ ? reinterpret_cast<T*>(line() + (intptr_t{distance_} << kShift)) : nullptr;
+  }
+  // Asks for the cache line `no` of it; of nothing, for one near by.
+  void prefetch(int no) const {
+    lockstep::prefetch(reinterpret_cast<const char*>(line() + ((intptr_t{distance_} + no) << kShift)));
+  }
+  operator T*() const { return get(); }
+  T* operator->() const { return get(); }
+
+ private:
+  static constexpr int kShift = 6;
+  intptr_t line() const { return reinterpret_cast<intptr_t>(this) >> kShift << kShift; }
+
+  int32_t distance_ = 0;
+};
+
+}  // namespace lockstep

@@ -1,0 +1,75 @@
+// R2, R9.2: a member's cancel and mass cancel.
+#pragma once
+
+#include "orders/validation.hpp"
+#include "orders/retries.hpp"
+
+namespace lockstep {
+
+template <class Command>
+[[gnu::always_inline]] inline Order* find_order(State& s, const Command& c) {
+  if (c.order_id) {
+    Order* o = s.orders.find(c.order_id);
+    return o && o->member_id == c.member_id ? o : nullptr;
+  }
+  Remembered* known = s.names->find(c.member_id, c.orig_cl_ord_id);
+  if (!known || !known->order_id) return nullptr;
+  Order* o = s.orders.find(known->order_id);
+  return o->cl_ord_id() == c.orig_cl_ord_id ? o : nullptr;
+}
+template <class Command>
+void reject_request(State& s, Emitter& out, const Command& c, const Origin& origin, Reason reason,
+                    Order* o, bool is_replace) {
+  remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, o, c.orig_cl_ord_id, nullptr);
+  out.emit(CancelRejected{static_cast<uint16_t>(reason), is_replace,
+                          o ? o->ord_status : uint8_t{0}, c.member_id,
+                          o ? o->instrument_id : 0u, o ? o->order_id : 0u, c.cl_ord_id,
+                          c.orig_cl_ord_id});
+}
+[[gnu::always_inline]]
+inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Origin& origin) {
+  if (!s.member(c.member_id)) return R::UNKNOWN_MEMBER_;
+  if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
+  if (!o) return R::UNKNOWN_ORDER_;
+  if (!o->leaves_qty) return R::TOO_LATE_;
+  if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
+  return 0;
+}
+inline void cancel_order(State& s, Emitter& out, const CancelOrder& c, const Origin& origin) {
+  if (answer_repeat(s, out, origin)) return;
+  Order* o = find_order(s, c);
+  if (Reason reason = refuse_cancel(s, c, o, origin))
+    return reject_request(s, out, c, origin, reason, o, false);
+  remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REQUESTED_, o, c.orig_cl_ord_id,
+           nullptr);
+  cancel(s, out, o, CancelReason::REQUESTED_, c.cl_ord_id);
+}
+
+inline Reason refuse_mass_cancel(State& s, const MassCancel& c, const Origin& origin) {
+  if (!s.member(c.member_id)) return R::UNKNOWN_MEMBER_;
+  if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
+  if (c.side && !is_Side(c.side)) return R::INVALID_SIDE_;
+  if (c.account_id) {
+    AccountEntry* a = s.account(c.account_id);
+    if (!a || a->row.member_id != c.member_id) return R::UNKNOWN_ACCOUNT_;
+  }
+  if (c.instrument_id && !s.listing(c.instrument_id)) return R::UNKNOWN_SYMBOL_;
+  if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
+  return 0;
+}
+inline void mass_cancel(State& s, Emitter& out, const MassCancel& c, const Origin& origin) {
+  if (answer_repeat(s, out, origin)) return;
+  if (Reason reason = refuse_mass_cancel(s, c, origin)) {
+    remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, nullptr, "", nullptr);
+    out.emit(CancelRejected{static_cast<uint16_t>(reason), 0, 0, c.member_id, 0, 0, c.cl_ord_id,
+                            ""});
+    return;
+  }
+  remember(s, nullptr, origin, EventKind::MASS_CANCELED_, 0, nullptr, "", nullptr);
+  auto orders = s.select(c.member_id, c.account_id, c.instrument_id, c.side);
+  out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side,
+                        static_cast<uint32_t>(orders.size()), c.cl_ord_id});
+  cancel_all(s, out, orders, CancelReason::MASS_CANCEL_);
+}
+
+}  // namespace lockstep

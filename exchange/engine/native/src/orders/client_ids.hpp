@@ -1,0 +1,202 @@
+// The names that members give: used cl_ord_ids of the day and what came of each (R10.1).
+#pragma once
+
+#include "memory/arena.hpp"
+#include "orders/client_id_table.hpp"
+#include "records.gen.hpp"
+
+namespace lockstep {
+
+// A member's name for a command, with the hash of both.
+struct NameKey {
+  std::string_view text;
+  uint32_t member_id = 0;
+  uint32_t hash = 0;
+
+  NameKey() = default;
+  // `known` is the hash where somebody made it already, else 0.
+  [[gnu::always_inline]] NameKey(uint32_t member, std::string_view name, uint32_t known = 0)
+      : text(name.data(), name.size()),  // word by word: a wide load would wait for their stores
+        member_id(member),
+        hash(known ? known : hash_of(member, name)) {}
+
+ private:
+  static uint64_t fold(uint64_t a, uint64_t b) {
+    u128 m = static_cast<u128>(a) * b;
+    return static_cast<uint64_t>(m) ^ static_cast<uint64_t>(m >> 64);
+  }
+  // Up to 8 bytes at the end of a text.
+  static uint64_t tail(const char* p, size_t n) {
+    if (n >= 8) return load<uint64_t>(p + n - 8);
+    if (n >= 4)
+      return load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32;
+    if (!n) return 0;
+    auto byte = [p](size_t i) { return static_cast<uint64_t>(static_cast<unsigned char>(p[i])); };
+    return byte(0) | byte(n >> 1) << 8 | byte(n - 1) << 16;
+  }
+  [[gnu::always_inline]] static uint32_t hash_of(uint32_t member, std::string_view name) {
+    const char* p = name.data();
+    size_t n = name.size();
+    uint64_t h = member * 0x9E3779B97F4A7C15ull + n;
+    for (size_t at = 0; at + 8 < n; at += 8) h = fold(h ^ load<uint64_t>(p + at), 0xC2B2AE3D27D4EB4Full);
+    h = fold(h ^ tail(p, n), 0x165667B19E3779F9ull);
+    return static_cast<uint32_t>(h ^ (h >> 32));
+  }
+};
+
+// A used cl_ord_id and what came of it; an order's name is one of these. Behind it in memory stand
+// the text, then what few have: the name that a request referred to, and the order that was refused.
+class Remembered {
+ public:
+  uint64_t order_id = 0;
+  uint64_t ts_ns = 0;
+  uint32_t member_id = 0;
+  uint16_t reason = 0;
+  uint8_t outcome = 0;
+
+  std::string_view name() const { return {text(), size_}; }
+  std::string_view orig() const {
+    if (!has_orig_) return {};
+    const char* at = text() + size_;
+    return {at + 1, static_cast<uint8_t>(*at)};
+  }
+  bool is_refused() const { return is_refused_; }
+  OrderState refused() const {
+    auto r = load<Refused>(text() + size_ + (has_orig_ ? 1 + orig().size() : 0));
+    OrderState o;
+    o.member_id = member_id;
+    o.account_id = r.account_id;
+    o.instrument_id = r.instrument_id;
+    o.session_id = r.session_id;
+    o.side = r.side;
+    o.ord_type = r.ord_type;
+    o.time_in_force = r.time_in_force;
+    o.stp = r.stp;
+    o.ord_status = OrdStatus::REJECTED_;
+    o.flags = r.flags;
+    o.order_qty = r.order_qty;
+    o.price = r.price;
+    o.expire_ts_ns = r.expire_ts_ns;
+    o.cl_ord_id = name();
+    return o;
+  }
+  void set_fingerprint(u128 v) {
+    fingerprint_low_ = static_cast<uint64_t>(v);
+    fingerprint_high_ = static_cast<uint64_t>(v >> 64);
+  }
+  u128 fingerprint() const { return static_cast<u128>(fingerprint_high_) << 64 | fingerprint_low_; }
+
+ private:
+  friend class Names;
+  // What an order that was refused has of its own.
+  struct Refused {
+    int64_t order_qty, price;
+    uint64_t expire_ts_ns;
+    uint32_t account_id, instrument_id, session_id;
+    uint16_t flags;
+    uint8_t side, ord_type, time_in_force, stp;
+  };
+
+  [[gnu::always_inline]] Remembered(uint32_t member, std::string_view name, std::string_view orig,
+             const OrderState* refused)
+      : member_id(member),
+        size_(name.size() & 63),
+        has_orig_(!orig.empty()),
+        is_refused_(refused != nullptr) {
+    char* at = reinterpret_cast<char*>(this + 1);
+    copy_text(at, name.data(), name.size());
+    at += name.size();
+    if (has_orig_) {
+      *at++ = static_cast<char>(orig.size());
+      copy_text(at, orig.data(), orig.size());
+      at += orig.size();
+    }
+    if (!refused) return;
+    Refused r{refused->order_qty,  refused->price,         refused->expire_ts_ns,
+              refused->account_id, refused->instrument_id, refused->session_id,
+              refused->flags,      refused->side,          refused->ord_type,
+              refused->time_in_force, refused->stp};
+    std::memcpy(at, &r, sizeof r);
+  }
+  static size_t bytes(size_t name, size_t orig, bool is_refused) {
+    return sizeof(Remembered) + name + (orig ? 1 + orig : 0) + (is_refused ? sizeof(Refused) : 0);
+  }
+  size_t bytes() const { return bytes(size_, orig().size(), is_refused_); }
+  const char* text() const { return reinterpret_cast<const char*>(this + 1); }
+
+  uint8_t size_ : 6;
+  bool has_orig_ : 1, is_refused_ : 1;
+  uint64_t fingerprint_low_ = 0, fingerprint_high_ = 0;
+};
+
+static_assert(sizeof(Remembered) == 40);
+
+// Memories by name, one behind the other, and a table that tells where.
+class Names {
+ public:
+  void prefetch(uint32_t hash) const { table_.prefetch(hash); }
+  [[gnu::always_inline]] Remembered* find(const NameKey& key) const {
+    uint32_t place = table_.find(key.hash, [&](uint32_t at) {
+      const Remembered* found = memory(at);
+      return found->member_id == key.member_id && found->name() == key.text;
+    });
+    return place ? memory(place) : nullptr;
+  }
+  Remembered* find(uint32_t member_id, std::string_view name) const {
+    return find(NameKey(member_id, name));
+  }
+  // A memory under a name; `put` makes it one that can be found.
+  [[gnu::always_inline]] Remembered* make(uint32_t member_id, std::string_view name,
+                                          std::string_view orig = {},
+                                          const OrderState* refused = nullptr) {
+    void* place = room(Remembered::bytes(name.size(), orig.size(), refused != nullptr));
+    return new (place) Remembered(member_id, name, orig, refused);
+  }
+  [[gnu::always_inline]] void put(Remembered* r, uint32_t hash) {
+    table_.put({hash, static_cast<uint32_t>(place_of(r))});
+  }
+  void put(Remembered* r) { put(r, NameKey(r->member_id, r->name()).hash); }
+  // The same memory among others, where it can be found.
+  static Remembered* copy_to(Names& to, const Remembered& r) {
+    size_t size = r.bytes();
+    auto* fresh = static_cast<Remembered*>(to.room(size));
+    std::memcpy(static_cast<void*>(fresh), &r, size);
+    to.put(fresh);
+    return fresh;
+  }
+  // Lets go of a memory that was made and never put.
+  void forget(Remembered* r) { r->member_id = 0; }
+  size_t size() const { return table_.size(); }
+  // In the order in which they were made.
+  template <class F>
+  void each(F&& f) const {
+    if (!size()) return;
+    for (const uint8_t* at = memories_.begin() + kUnit; at < memories_.end();) {
+      auto* r = reinterpret_cast<const Remembered*>(at);
+      if (r->member_id) f(r);
+      at += whole_units(r->bytes());
+    }
+  }
+
+ private:
+  static constexpr size_t kUnit = alignof(Remembered);
+  Remembered* memory(uint32_t place) const {
+    return reinterpret_cast<Remembered*>(memories_.begin() + place * kUnit);
+  }
+  static size_t whole_units(size_t size) { return (size + kUnit - 1) / kUnit * kUnit; }
+  [[gnu::always_inline]] void* room(size_t size) {
+    if (memories_.end() == memories_.begin()) [[unlikely]]
+      memories_.take(kUnit);  // no memory has place 0
+    void* at = memories_.take(whole_units(size));
+    if (place_of(at) > UINT32_MAX) throw std::bad_alloc();
+    return at;
+  }
+  size_t place_of(const void* at) const {
+    return static_cast<size_t>(static_cast<const uint8_t*>(at) - memories_.begin()) / kUnit;
+  }
+
+  Arena memories_;
+  NameTable table_;
+};
+
+}  // namespace lockstep

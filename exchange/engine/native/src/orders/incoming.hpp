@@ -1,0 +1,92 @@
+// R3, R4: what a live order does in the market when it acts as an incoming order.
+#pragma once
+
+#include "book/matching.hpp"
+
+namespace lockstep {
+
+inline bool is_valid_price(const Listing& l, i128 price) {
+  return 1 <= price && price <= kPriceMax && l.band().holds(price);
+}
+
+// Price of the order that an incoming one of these terms would take first; 0 if none.
+inline int64_t price_taken(const State& s, Listing& l, int side, int64_t price, int64_t qty) {
+  Approach approach = approach_of(s, l, side, price);
+  Order* resting = l.book.opposite(side).next_resting(qty, approach);
+  return resting && is_in_reach(side, price, resting->price) ? approach.price_of(resting) : 0;
+}
+// The tick nearest to a price that does not take it; 0 if no valid price is left.
+inline int64_t price_beside(const Listing& l, int side, int64_t taken) {
+  i128 tick = l.instrument.tick_size;
+  i128 price = side == Side::BUY_ ? (taken - 1) / tick * tick : (taken / tick + 1) * tick;
+  return is_valid_price(l, price) ? static_cast<int64_t>(price) : 0;
+}
+
+inline int64_t best_limit(const State& s, Listing& l, const Order* o) {
+  i128 limit = l.book.opposite(o->side).best_price();
+  if (!limit) {
+    int64_t tick = l.instrument.tick_size;
+    int64_t hidden = price_taken(s, l, o->side, 0, o->leaves_qty);
+    limit = o->is_buy() ? ceil_div(hidden, tick) * tick : hidden / tick * tick;
+  }
+  auto found = static_cast<int64_t>(limit);
+  return is_in_reach(o->side, bound_of(l, o), found) ? found : 0;
+}
+inline bool stays_passive(State& s, Emitter& out, Listing& l, Order* o) {
+  int64_t taken = price_taken(s, l, o->side, o->price, o->leaves_qty);
+  if (!taken) return true;
+  int64_t beside =
+      o->flags & OrderFlag::POST_ONLY_REPRICE_ ? price_beside(l, o->side, taken) : 0;
+  if (!beside) {
+    cancel(s, out, o, CancelReason::POST_ONLY_WOULD_TAKE_);
+    return false;
+  }
+  s.set_price(o, beside);
+  out.emit(Restated{CancelReason::POST_ONLY_REPRICED_, o->state()});
+  return true;
+}
+inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
+  int64_t min_qty = o->terms().min_qty;
+  bool fok = o->time_in_force == TimeInForce::FOK_;
+  if (fok || min_qty) {
+    i128 executable = executable_qty(s, l, o);
+    if (fok && executable < o->leaves_qty) {
+      cancel(s, out, o, CancelReason::FOK_NOT_FILLABLE_);
+      return false;
+    }
+    if (executable < min_qty) {
+      cancel(s, out, o, CancelReason::MIN_QTY_NOT_FILLABLE_);
+      return false;
+    }
+  }
+  return !(o->flags & kPostOnly) || stays_passive(s, out, l, o);
+}
+// Lets a live order that stands nowhere act as incoming order, and settles what is left.
+inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
+  if (o->in_dark_book()) return enter_dark(s, out, l, o);
+  if (o->ord_type == OrdType::PEGGED_) return enter_peg(s, out, l, o);
+  if (!may_act(s, out, l, o)) return;
+  bool at_the_close = o->time_in_force == TimeInForce::AT_THE_CLOSE_;
+  bool matches = l.phase == Phase::CONTINUOUS_ && !at_the_close;
+  bool converts = matches && o->ord_type == OrdType::MARKET_TO_LIMIT_ && !o->price;
+  if (converts) {
+    s.set_price(o, best_limit(s, l, o));
+    if (!o->price) return cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
+  }
+  auto entered_qty = o->order_qty;
+  match(s, out, l, o);
+  if (!o->leaves_qty) return;
+  bool waits = !matches || l.phase == Phase::VOLATILITY_AUCTION_;
+  if (waits && converts && !o->cum_qty) {
+    // Unless a restatement has told its limit, it takes the price of the auction.
+    if (o->order_qty == entered_qty) s.set_price(o, 0);
+    converts = false;
+  }
+  bool never_rests = o->time_in_force == TimeInForce::IOC_ || !(o->price || waits);
+  if (never_rests || (converts && !o->cum_qty))
+    cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
+  else
+    s.rest(o);
+}
+
+}  // namespace lockstep

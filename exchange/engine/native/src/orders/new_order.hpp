@@ -1,0 +1,90 @@
+// R3, R4: a new order, from the repeat check to its place in the market.
+#pragma once
+
+#include "orders/validation.hpp"
+#include "orders/retries.hpp"
+
+namespace lockstep {
+
+[[gnu::always_inline]]
+inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_id) {
+  Order* o = s.order_pool.take();
+  o->order_id = ++s.head.last_order_id;
+  o->member_id = c.member_id;
+  o->account_id = c.account_id;
+  o->instrument_id = c.instrument_id;
+  o->session_id = session_id;
+  o->side = c.side;
+  o->ord_type = c.ord_type;
+  o->time_in_force = c.time_in_force;
+  o->stp = c.stp ? c.stp : l.instrument.stp_default;
+  o->ord_status = OrdStatus::NEW_;
+  o->flags = c.flags;
+  o->order_qty = o->leaves_qty = c.order_qty;
+  o->price = c.price;
+  if (c.expire_ts_ns) s.extras_of(o).expire_ts_ns = c.expire_ts_ns;
+  o->entry_ts_ns = o->last_ts_ns = s.now_ns();
+  o->name = s.names->make(c.member_id, c.cl_ord_id);
+  s.orders.put(o->order_id, o);
+  if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, c));
+  s.reserve(o, 0, 0);
+  return o;
+}
+
+inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) {
+  Extras& extras = s.extras_of(o);
+  extras.set_terms(terms);
+  OrderTerms& t = extras.terms;
+  if (is_trailing(o->ord_type)) t.stop_price = first_stop_price(l, o->side, t);
+  if (!o->price) s.amend(o, [&] { extras.set_reach(reach_of(s, l, *o, t)); });
+  if (!t.oco_cl_ord_id.empty())
+    s.link(o, s.orders.find(s.names->find(o->member_id, t.oco_cl_ord_id)->order_id));
+}
+
+[[gnu::noinline]] inline void reject_new_order(State& s, Emitter& out, const NewOrder& c,
+                                               const Origin& origin, Reason reason) {
+  OrderState refused;
+  refused.member_id = c.member_id;
+  refused.account_id = c.account_id;
+  refused.instrument_id = c.instrument_id;
+  refused.session_id = origin.session_id;
+  refused.side = c.side;
+  refused.ord_type = c.ord_type;
+  refused.time_in_force = c.time_in_force;
+  refused.stp = c.stp;
+  refused.ord_status = OrdStatus::REJECTED_;
+  refused.flags = c.flags;
+  refused.order_qty = c.order_qty;
+  refused.price = c.price;
+  refused.expire_ts_ns = c.expire_ts_ns;
+  refused.cl_ord_id = c.cl_ord_id;
+  remember(s, nullptr, origin, EventKind::REJECTED_, reason, nullptr, "", &refused);
+  out.emit(Rejected{static_cast<uint16_t>(reason), refused});
+}
+// A function of its own: behind forty ways to be refused the compiler takes this for code that
+// hardly ever runs, and makes it small instead of fast.
+[[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
+                                                       const OrderTerms& terms,
+                                                       const Origin& origin) {
+  Listing& l = *s.listings[c.instrument_id - 1];
+  Order* o = accept(s, l, c, origin.session_id);
+  take_token(s, o->member_id, origin.session_id);
+  if (has_terms(terms)) take_terms(s, l, o, terms);
+  s.watch(o);
+  remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o, "", nullptr);
+  out.emit(Accepted{o->state()});
+  if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+  if (is_stop(o->ord_type))
+    place_stop(s, out, l, o);
+  else
+    enter(s, out, l, o);
+}
+inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
+                      const Origin& origin) {
+  if (answer_repeat(s, out, origin)) return;
+  if (Reason reason = refuse_new_order(s, c, origin, terms))
+    return reject_new_order(s, out, c, origin, reason);
+  take_new_order(s, out, c, terms, origin);
+}
+
+}  // namespace lockstep

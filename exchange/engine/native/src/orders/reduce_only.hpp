@@ -1,0 +1,38 @@
+// R3.3 reduce-only: an order that may only make its account's position smaller.
+#pragma once
+
+#include "orders/removal.hpp"
+
+namespace lockstep {
+
+// How much an order of this side can take off a position, in whole lots.
+inline i128 room_to_reduce(const Listing& l, i128 position, int side) {
+  i128 room = side == Side::SELL_ ? position : -position;
+  return room > 0 ? room - room % l.instrument.lot_size : 0;
+}
+
+inline i128 room_to_reduce(const State& s, uint32_t account_id, uint32_t instrument_id, int side) {
+  return room_to_reduce(s.at(instrument_id), s.position(account_id, instrument_id), side);
+}
+
+// Brings the reduce-only orders of an account into line with its position.
+inline void trim(State& s, Emitter& out, uint32_t account_id, uint32_t instrument_id) {
+  Line* held = s.account(account_id)->find(instrument_id);
+  if (!held || !held->has_reducers) return;
+  auto next = s.reduce_only.lower_bound({instrument_id, account_id, 0, nullptr});
+  while (next != s.reduce_only.end() && next->is_of(account_id, instrument_id)) {
+    Order* o = next->order;
+    i128 room = room_to_reduce(s.at(instrument_id), held->qty, o->side);
+    if (o->leaves_qty && !room) {
+      cancel(s, out, o, CancelReason::REDUCE_ONLY_POSITION_);
+      next = s.reduce_only.lower_bound({instrument_id, account_id, o->order_id, nullptr});
+      continue;
+    }
+    ++next;
+    if (o->leaves_qty <= room) continue;
+    s.lower(o, o->leaves_qty - static_cast<int64_t>(room));
+    out.emit(Restated{CancelReason::REDUCE_ONLY_POSITION_, o->state()});
+  }
+}
+
+}  // namespace lockstep

@@ -1,0 +1,137 @@
+// R4.4: replace of a live order, and of its terms.
+#pragma once
+
+#include "orders/cancel.hpp"
+#include "orders/changed_terms.hpp"
+
+namespace lockstep {
+
+struct Replacement {
+  const ReplaceOrder& command;
+  const ChangedTerms& changed;
+  Order* order;
+  int64_t order_qty, price;
+  OrderTerms terms;
+
+  bool keeps_terms() const { return price == order->price && terms == order->terms(); }
+  bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty; }
+};
+inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t session_id,
+                                     Order* o) {
+  MemberEntry* m = s.member(c.member_id);
+  if (!m) return R::UNKNOWN_MEMBER_;
+  if (m->row.standing != Standing::ACTIVE_) return R::MEMBER_DISABLED_;
+  if (session_id) {
+    SessionEntry* session = s.session(session_id);
+    if (!session || session->member_id != c.member_id) return R::UNKNOWN_SESSION_;
+  }
+  if (is_killed(s, Scope{KillScope::MARKET_, 0}, Scope{KillScope::MEMBER_, c.member_id},
+                Scope{KillScope::SESSION_, session_id}))
+    return R::KILL_SWITCH_ENGAGED_;
+  if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
+  if (!o) return R::UNKNOWN_ORDER_;
+  if (!o->leaves_qty) return R::TOO_LATE_;
+  if (s.account(o->account_id)->row.standing != Standing::ACTIVE_) return R::ACCOUNT_DISABLED_;
+  if (is_killed(s, Scope{KillScope::ACCOUNT_, o->account_id},
+                Scope{KillScope::INSTRUMENT_, o->instrument_id}))
+    return R::KILL_SWITCH_ENGAGED_;
+  return 0;
+}
+inline Reason refuse_new_price(const Listing& l, const Replacement& r) {
+  if (!r.order->price || r.order->ord_type == OrdType::PEGGED_)
+    return r.command.price ? R::PRICE_NOT_ALLOWED_ : 0;
+  if (r.price < 1 || r.price > kPriceMax) return R::INVALID_PRICE_;
+  return r.price % l.instrument.tick_size ? R::PRICE_NOT_A_TICK_MULTIPLE_ : 0;
+}
+inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
+  const Order* o = r.order;
+  const Instrument& i = l.instrument;
+  if (r.order_qty <= o->cum_qty) return 0;
+  if (r.order_qty != o->order_qty && r.order_qty < i.min_order_qty) return R::BELOW_MIN_ORDER_QTY_;
+  if (r.order_qty > o->order_qty && r.order_qty > i.max_order_qty) return R::ABOVE_MAX_ORDER_QTY_;
+  if (o->in_dark_book() && r.order_qty != o->order_qty &&
+      r.order_qty < l.dark.rules.min_block_qty)
+    return R::BELOW_MIN_BLOCK_QTY_;
+  i128 value_price = valued_at(l, o->side, r.price, r.terms.stop_price);
+  i128 former_price = valued_at(l, o->side, o->price, o->terms().stop_price);
+  bool rises = value_price * r.order_qty > former_price * o->order_qty;
+  if (rises && is_notional_too_large(l, static_cast<int64_t>(value_price), r.order_qty))
+    return R::ABOVE_MAX_ORDER_NOTIONAL_;
+  int64_t more = r.price == o->price ? r.order_qty - o->order_qty : r.order_qty - o->cum_qty;
+  if (!o->in_dark_book() && is_level_full(l, o->side, r.price, more)) return R::LIMIT_REACHED_;
+  bool comes_in = r.price != o->price || r.order_qty > o->order_qty;
+  if (r.price && comes_in && !l.band().holds(r.price)) return R::PRICE_OUT_OF_BAND_;
+  if ((o->flags & OrderFlag::REDUCE_ONLY_) && r.order_qty > o->order_qty &&
+      r.order_qty - o->cum_qty > room_to_reduce(s, o->account_id, o->instrument_id, o->side))
+    return R::REDUCE_ONLY_WOULD_INCREASE_;
+  return 0;
+}
+inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r) {
+  const Order* o = r.order;
+  int64_t leaves = r.order_qty - o->cum_qty;
+  if (!(o->flags & kPostOnly) || o->is_waiting || leaves <= 0 || r.is_reduction()) return false;
+  int64_t taken = price_taken(s, l, o->side, r.price, leaves);
+  return taken &&
+         !((o->flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o->side, taken));
+}
+inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
+  if (Reason why = refuse_replace_in(l.phase, r.is_reduction())) return why;
+  if (r.order_qty < 1 || r.order_qty > kQtyMax) return R::INVALID_QUANTITY_;
+  if (r.order_qty % l.instrument.lot_size) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
+  if (Reason why = refuse_new_price(l, r)) return why;
+  if (Reason why = refuse_changed_terms(l, r.order, r.order_qty, r.changed)) return why;
+  if (Reason why = refuse_worse(s, l, r)) return why;
+  if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id))
+    return why;
+  if (r.keeps_terms() && r.order_qty == r.order->order_qty) return R::NOTHING_TO_REPLACE_;
+  if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
+  return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;
+}
+inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
+                          const ChangedTerms& changed, const Origin& origin) {
+  if (answer_repeat(s, out, origin)) return;
+  Order* o = find_order(s, c);
+  if (Reason reason = refuse_replace_request(s, c, origin.session_id, o))
+    return reject_request(s, out, c, origin, reason, o, true);
+  Listing& l = *s.listing(o->instrument_id);
+  Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty,
+                c.price ? c.price : o->price, change_terms(l, o, changed)};
+  if (Reason reason = refuse_change(s, l, r, origin))
+    return reject_request(s, out, c, origin, reason, o, true);
+  if (r.order_qty <= o->cum_qty) {
+    remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REPLACED_TO_CUM_QTY_, o,
+             c.orig_cl_ord_id, nullptr);
+    return cancel(s, out, o, CancelReason::REPLACED_TO_CUM_QTY_, c.cl_ord_id);
+  }
+  bool reduces = r.is_reduction();
+  Remembered* name = s.names->make(c.member_id, c.cl_ord_id, c.orig_cl_ord_id);
+  remember(s, name, origin, EventKind::REPLACED_, 0, o, c.orig_cl_ord_id, nullptr);
+  std::string former(o->cl_ord_id());
+  o->name = name;
+  o->last_ts_ns = s.now_ns();
+  if (reduces) {
+    s.lower(o, o->order_qty - r.order_qty);
+    out.emit(Replaced{1, o->state(), former});
+    if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+    return;
+  }
+  take_token(s, o->member_id, origin.session_id);
+  bool was_waiting = o->is_waiting;
+  s.withdraw(o);
+  s.amend(o, [&] {
+    o->price = r.price;
+    o->order_qty = r.order_qty;
+    o->leaves_qty = r.order_qty - o->cum_qty;
+    if (o->own_extras || r.terms != kNoTerms) s.extras_of(o).set_terms(r.terms);
+    if (!o->price || o->ord_type == OrdType::PEGGED_)
+      s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
+  });
+  out.emit(Replaced{0, o->state(), former});
+  if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+  if (was_waiting)
+    place_stop(s, out, l, o);
+  else
+    enter(s, out, l, o);
+}
+
+}  // namespace lockstep

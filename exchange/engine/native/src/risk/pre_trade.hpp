@@ -1,0 +1,165 @@
+// R8: the pre-trade checks on money, positions and rates; the rungs that validation.hpp puts in order.
+//
+// An account without limits passes all of them. Rungs 11 to 13 let pass what neither raises the worst
+// case nor opens a position: an account can always reduce.
+#pragma once
+
+#include "risk/rate.hpp"
+#include "risk/price_protection.hpp"
+#include "risk/restrict.hpp"
+#include "accounts/trade_booking.hpp"
+
+namespace lockstep {
+
+inline constexpr uint64_t kDayTradesAllowed = 3;
+
+// What an order or replace would add to the open orders of its account.
+struct Ask {
+  uint32_t member_id, account_id;
+  Listing& listing;
+  int64_t order_qty;
+  Change change;
+  bool is_less() const { return change.qty <= 0 && change.value <= Int256(); }
+};
+
+// Whether it adds quantity that, with the open orders of its side, closes no position.
+inline bool opens(const Line& line, const Change& c) {
+  if (c.side == Side::BUY_) return c.qty > 0 && line.buy_qty + c.qty > -line.qty;
+  return c.qty > 0 && line.sell_qty + c.qty > line.qty;
+}
+
+inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  Line& line = s.line(ask.account_id, c.instrument_id);
+  if (limits.max_position && c.qty > 0) {
+    i128 worst = c.side == Side::BUY_ ? line.qty + line.buy_qty + c.qty
+                                      : line.sell_qty + c.qty - line.qty;
+    if (worst > limits.max_position) return R::POSITION_LIMIT_EXCEEDED_;
+  }
+  auto adv = s.adv_qty.find(c.instrument_id);
+  if (adv != s.adv_qty.end() && adv->second && limits.adv_bp && c.qty > 0 &&
+      static_cast<i128>(ask.order_qty) * kBasisPoints >
+          static_cast<i128>(adv->second) * limits.adv_bp)
+    return R::MARKET_IMPACT_TOO_LARGE_;
+  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && opens(line, c))
+    return R::ACCOUNT_TYPE_NOT_ALLOWED_;
+  return 0;
+}
+
+// Whether an account with a type owes money, or lacks margin, in any other currency.
+inline bool owes_elsewhere(State& s, uint32_t account_id, uint32_t currency) {
+  const AccountLimits* limits = limits_of(s, account_id);
+  if (!limits || !limits->account_type) return false;
+  bool is_margin = limits->account_type == AccountType::MARGIN_;
+  auto owes_in = [&](const auto& by_currency) {
+    if (by_currency.first == currency) return false;
+    Worth w = appraise(s, account_id, by_currency.first);
+    Int256 required = is_margin ? share(w.gross, margins_bp(*limits).second) : Int256();
+    return w.equity < required || (w.cash.negative() && !is_margin);
+  };
+  const AccountEntry& a = valued(s, account_id);
+  return std::ranges::any_of(a.cash, owes_in) || std::ranges::any_of(a.totals, owes_in);
+}
+
+inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask,
+                           const Prospect& then, bool raises) {
+  const Change& c = ask.change;
+  bool cash = limits.account_type == AccountType::CASH_;
+  bool is_margin = limits.account_type == AccountType::MARGIN_;
+  Line& line = s.line(ask.account_id, c.instrument_id);
+  auto owes = [&] { return owes_elsewhere(s, ask.account_id, ask.listing.currency_id); };
+  bool is_called = !s.calls.empty() && s.calls.contains({ask.account_id, ask.listing.currency});
+  if (raises && (is_called || (is_margin && owes())))
+    return R::ACCOUNT_IN_MARGIN_CALL_;
+  // Losses are on credit too: else a friend could win the limit again and again.
+  Int256 on_credit = then.worst + max(-then.equity, Int256());
+  if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit)
+    return R::CREDIT_LIMIT_EXCEEDED_;
+  if (cash && c.side == Side::BUY_ && !ask.listing.is_future() && c.value > Int256()) {
+    // Money for securities that a bust left it owing buys those, and nothing else.
+    bool buys_back = line.buy_qty + c.qty <= -line.qty;
+    if (buys_back ? then.reserved() > then.cash : then.reserved() + then.owed > then.cash || owes())
+      return R::INSUFFICIENT_CASH_;
+  }
+  if (cash && c.side != Side::BUY_ && opens(line, c))
+    return R::INSUFFICIENT_POSITION_;
+  if (is_margin && raises && then.equity - then.fees < share(then.worst, margins_bp(limits).first))
+    return R::INSUFFICIENT_MARGIN_;
+  if (limits.concentration_bp && raises &&
+      times(then.worst_of_one, kBasisPoints) > times(then.equity, limits.concentration_bp))
+    return R::CONCENTRATION_EXCEEDED_;
+  if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises) {
+    uint64_t count = 0;
+    for (auto& [day, n] : s.account(ask.account_id)->day_trades) count += n;
+    Int256 least = Int256(int64_t{25'000}) * Int256(int64_t{1'000'000'000'000'000'000});
+    if (count >= kDayTradesAllowed && then.equity < least) return R::DAY_TRADE_LIMIT_REACHED_;
+  }
+  return 0;
+}
+
+// R8.9 to R8.13.
+inline Reason refuse_exposure(State& s, const Ask& ask) {
+  const AccountLimits* limits = limits_of(s, ask.account_id);
+  if (!limits || ask.is_less()) return 0;
+  if (Reason r = refuse_position(s, *limits, ask)) return r;
+  Prospect then = appraise(s, ask.account_id, ask.change);
+  bool raises = then.is_worse || opens(s.line(ask.account_id, ask.change.instrument_id), ask.change);
+  return refuse_money(s, *limits, ask, then, raises);
+}
+
+// What an order adds that goes from one quantity and notional (in price units) to another: of two
+// orders of an OCO on one side only one executes, and what both have is reserved once.
+struct Open {
+  i128 qty, value;
+};
+inline Open added(Open now, Open former, const Order* twin) {
+  Open other = twin ? Open{twin->leaves_qty, twin->open_value()} : Open{0, 0};
+  return {std::max(now.qty, other.qty) - std::max(former.qty, other.qty),
+          std::max(now.value, other.value) - std::max(former.value, other.value)};
+}
+
+inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
+  int64_t worst = reach_of(s, l, o, t).worst;
+  Order* twin = nullptr;
+  if (worst && !t.oco_cl_ord_id.empty()) {
+    twin = s.orders.find(s.names->find(o.member_id, t.oco_cl_ord_id)->order_id);
+    if (twin->side != o.side) twin = nullptr;
+  }
+  Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
+  Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
+  Change change{o.instrument_id, o.side, more.qty, value};
+  return refuse_exposure(s, {o.member_id, o.account_id, l, o.order_qty, change});
+}
+
+// The rungs for what a replace makes of a live order; what only reduces passes.
+inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
+                             const OrderTerms& terms, uint32_t session_id) {
+  Listing& l = *s.listing(o->instrument_id);
+  bool keeps = price == o->price && terms == o->terms();
+  if (keeps && order_qty <= o->order_qty) return 0;
+  if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
+  if (is_rate_exceeded(s, o->member_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
+  const AccountLimits* limits = limits_of(s, o->account_id);
+  if (!limits) return 0;
+  if (order_qty > o->order_qty && limits->max_order_qty && limits->max_order_qty < order_qty)
+    return R::ABOVE_MAX_ORDER_QTY_;
+  bool is_priced = price && o->ord_type != OrdType::PEGGED_;
+  int64_t worst = is_priced ? judged_at(l, o->side, price) : reach_of(s, l, *o, terms).worst;
+  i128 whole = static_cast<i128>(worst) * order_qty;
+  if (limits->max_order_notional &&
+      Int256(limits->max_order_notional) < product(whole, l.scale64) &&
+      whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
+    return R::ABOVE_MAX_ORDER_NOTIONAL_;
+  bool moves = price != o->price || terms.stop_price != o->terms().stop_price;
+  int64_t stop_price = o->is_waiting ? terms.stop_price : 0;
+  if (moves && reaches_too_far(*limits, l, o->side, price, stop_price))
+    return R::PRICE_OUTSIDE_COLLAR_;
+  int64_t qty = std::max<int64_t>(order_qty - o->cum_qty, 0);
+  Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()},
+                    s.twin_of(o));
+  Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
+  Change change{o->instrument_id, o->side, more.qty, value};
+  return refuse_exposure(s, {o->member_id, o->account_id, l, order_qty, change});
+}
+
+}  // namespace lockstep

@@ -1,0 +1,100 @@
+// R8.7, R8.11: how far an order without a price may execute, and what it is reserved at.
+#pragma once
+
+#include "risk/valuation.hpp"
+
+namespace lockstep {
+
+inline constexpr int64_t kRetailCollarBp = 500, kMarketCollarBp = 500;
+
+inline const AccountLimits* limits_of(const State& s, uint32_t account_id) {
+  AccountEntry* a = s.account(account_id);
+  return a && a->has_limits ? &a->limits : nullptr;
+}
+
+inline int64_t collar_bp(const AccountLimits& l) {
+  if (l.collar_bp) return l.collar_bp;
+  return l.flags & AccountFlag::RETAIL_ ? kRetailCollarBp : 0;
+}
+
+// R8.7, R8.11: `o` is a NewOrder or an Order.
+inline int64_t reach_start(Listing& l, int side) {
+  int64_t mark = l.mark();
+  if (mark && l.phase != Phase::CONTINUOUS_) return mark;
+  int64_t far = l.book.opposite(side).best_price();
+  return far ? far : mark;
+}
+// The price at which an order with this limit is judged: a sale executes there or better.
+inline int64_t judged_at(Listing& l, int side, int64_t price) {
+  return side == Side::BUY_ ? price : std::max(price, reach_start(l, side));
+}
+// The last price no further than `bp` beyond another.
+inline int64_t beyond(int side, int64_t price, i128 bp) {
+  if (side == Side::BUY_)
+    return static_cast<int64_t>(std::min<i128>(price * (kBasisPoints + bp) / kBasisPoints, kPriceMax));
+  return static_cast<int64_t>(std::max<i128>(-floor_div(price * (bp - kBasisPoints), kBasisPoints), 1));
+}
+// The worst price of the venue's own order that closes a position: from the mark, as a stub quote is
+// no market; 0 = there is no mark.
+inline int64_t reach_of_forced(const Listing& l, int side) {
+  Band band = l.band();
+  if (band.bp && band.reference) return band.end(side);
+  return l.mark() ? beyond(side, l.mark(), kMarketCollarBp) : 0;
+}
+template <class AnyOrder>
+Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& t = kNoTerms) {
+  bool pegged = o.ord_type == OrdType::PEGGED_, buying = o.side == Side::BUY_;
+  if (o.price && !pegged) return {judged_at(l, o.side, o.price), 0};
+  const AccountLimits* limits = limits_of(s, o.account_id);
+  int64_t price = reach_start(l, o.side);
+  if (buying) price = std::max(price, t.stop_price);
+  bool is_bounded = limits && (limits->account_type || limits->credit_limit || collar_bp(*limits));
+  // What is not bounded goes on behind the far touch, where one lot may stand.
+  int64_t worst = buying ? std::max(price, l.mark()) : price, cap = 0;
+  if (!worst) worst = t.stop_price;
+  if (is_bounded && price) {
+    i128 reach = collar_bp(*limits);
+    if (!reach) reach = l.instrument.static_band_bp;
+    if (!reach) reach = kMarketCollarBp;
+    cap = beyond(o.side, price, reach);
+    if (buying) worst = cap;
+  }
+  if (pegged && t.peg_limit) {
+    if (buying) {
+      worst = cap ? std::min(cap, t.peg_limit) : t.peg_limit;
+      cap = is_bounded ? worst : 0;
+    } else if (!worst) {
+      worst = t.peg_limit;
+    }
+  }
+  return {worst, cap};
+}
+// The reach of a stop without a price that was triggered: now, and not beyond its former.
+// With a collar it starts from the last price: no far touch was judged.
+inline Reach reach_at_release(const State& s, Listing& l, const Order& stop) {
+  Reach r = reach_of(s, l, stop);
+  const AccountLimits* limits = limits_of(s, stop.account_id);
+  int64_t collar = limits ? collar_bp(*limits) : 0, mark = l.mark();
+  if (collar && mark) {
+    r.cap = beyond(stop.side, mark, collar);
+    r.worst = stop.is_buy() ? r.cap : mark;
+  }
+  if (!stop.is_buy() || !r.cap || !stop.extras().worst_price) return r;
+  int64_t bound = std::min(r.cap, stop.extras().worst_price);
+  return {bound, bound};
+}
+
+// R8.7. `stop_price`: of a stop that waits, else 0; it stands for the last price until that has
+// passed it.
+inline bool reaches_too_far(const AccountLimits& limits, const Listing& l, int side, int64_t price,
+                            int64_t stop_price) {
+  int64_t mark = l.mark();
+  bool is_later = !mark || (side == Side::BUY_ ? stop_price > mark : stop_price < mark);
+  i128 collar = collar_bp(limits), anchor = stop_price && is_later ? stop_price : mark;
+  if (!collar || !anchor || !price) return false;
+  if (side == Side::BUY_)
+    return static_cast<i128>(price) * kBasisPoints > anchor * (kBasisPoints + collar);
+  return static_cast<i128>(price) * kBasisPoints < anchor * (kBasisPoints - collar);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,43 @@
+// R8.5: order rates, as integer token buckets on log time, per member and per session.
+#pragma once
+
+#include "declarations.hpp"
+
+namespace lockstep {
+
+inline constexpr uint64_t kToken = 1'000'000'000;
+
+inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_t now_ns) {
+  i128 full = static_cast<i128>(burst ? burst : rate) * kToken;
+  if (!b.exists) return full;
+  i128 level = static_cast<i128>(b.level) + static_cast<i128>(now_ns - b.ts_ns) * rate;
+  return level < full ? level : full;
+}
+[[gnu::always_inline]]
+inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t session_id) {
+  MemberEntry* m = s.member(member_id);
+  if (!m || !m->has_limits) return false;
+  const MemberLimits& l = m->limits;
+  if (l.order_rate && bucket_level(m->bucket, l.order_rate, l.order_burst, s.now_ns()) < kToken)
+    return true;
+  if (!l.session_rate || !session_id) return false;
+  SessionEntry* session = s.session(session_id);
+  Bucket none;
+  return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst,
+                      s.now_ns()) < kToken;
+}
+[[gnu::always_inline]] inline void take_token(State& s, uint32_t member_id, uint32_t session_id) {
+  MemberEntry* m = s.member(member_id);
+  if (!m || !m->has_limits) return;
+  const MemberLimits& l = m->limits;
+  auto take = [&](Bucket& b, uint64_t rate, uint64_t burst) {
+    i128 level = bucket_level(b, rate, burst, s.now_ns());
+    b = {true, level > kToken ? static_cast<uint64_t>(level - kToken) : 0, s.now_ns()};
+  };
+  if (l.order_rate) take(m->bucket, l.order_rate, l.order_burst);
+  if (l.session_rate && session_id)
+    if (SessionEntry* session = s.session(session_id))
+      take(session->bucket, l.session_rate, l.session_burst);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,1 @@
+"""Cash, positions and fees, and the booking and busting of trades."""

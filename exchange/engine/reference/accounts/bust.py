@@ -1,0 +1,122 @@
+"""R9.4: trade bust and trade correction by an operator.
+
+Room: the two admin commands. A bust takes back what the trade did to positions, cost, cash and fees
+(`settlement.unbook_trade`); a correction takes it back and books the new price and quantity with
+the fees in force now; no more than was executed, so a mistyped correction can be corrected. Both
+are events beside the Trade, which stands: nothing is ever edited. The orders stay as they are, the
+last price follows (`last_price.py`), and no money is asked for first: an account that cannot pay is
+then called or can only reduce. Trades and their orders are known until their day ends; once its
+instrument was split, or settled for good, or means other money, a trade is final.
+"""
+
+from __future__ import annotations
+
+from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
+from exchange.engine.reference.accounts.trade_booking import book_trade, unbook_trade
+from exchange.engine.reference.book.last_price import revise_last_price
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.day_trades import give_back, take_again, uncount_day_trades
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.state import State
+from exchange.engine.risk_views import TradeStatus
+from exchange.model.reject import RejectReason as R
+from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.units import PRICE_MAX
+
+
+def _judge_bust(state: State, command: BustTrade | CorrectTrade) -> Verdict:
+    if not command.reason:
+        return refuse(R.REASON_REQUIRED)
+    record = state.risk.trades.get(command.trade_id)
+    if record is None:
+        return refuse(R.UNKNOWN_TRADE, str(command.trade_id))
+    if record.status != TradeStatus.STANDS:
+        reason = R.TRADE_BUSTED if record.status == TradeStatus.BUSTED else R.TRADE_FINAL
+        return refuse(reason, str(command.trade_id))
+    return Verdict()
+
+
+def _bust(state: State, out: Emitter, command: BustTrade) -> None:
+    record = state.risk.trades[command.trade_id]
+    record.status = TradeStatus.BUSTED.value
+    unbook_trade(state, out, record)
+    give_back(state, record)
+    uncount_day_trades(state, record)
+    out.emit(
+        TradeBusted(
+            record.trade_id,
+            record.instrument_id,
+            record.price,
+            record.qty,
+            record.buy_fee,
+            record.sell_fee,
+            state.orders[record.buy_order_id].state(),
+            state.orders[record.sell_order_id].state(),
+            record.currency,
+            command.operator,
+            command.reason,
+        )
+    )
+    revise_last_price(state, out, record, (record.price, record.qty))
+    schedule_sweep(state)
+
+
+def _judge_correct(state: State, command: CorrectTrade) -> Verdict:
+    verdict = _judge_bust(state, command)
+    if verdict.reason:
+        return verdict
+    record = state.risk.trades[command.trade_id]
+    instrument = state.listings[record.instrument_id].instrument
+    price, qty = command.price or record.price, command.qty or record.qty
+    # What is, or was executed, may lie between two ticks: midpoints do.
+    is_price = 1 <= price <= PRICE_MAX and price % instrument.tick_size == 0
+    if price not in {record.price, record.executed_price} and not is_price:
+        return refuse(R.INVALID_FIELD, "price")
+    is_qty = 1 <= qty <= record.executed_qty and qty % instrument.lot_size == 0
+    if qty not in {record.qty, record.executed_qty} and not is_qty:
+        return refuse(R.INVALID_FIELD, "qty")
+    return refuse(R.NO_CHANGE) if (price, qty) == (record.price, record.qty) else verdict
+
+
+def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
+    record = state.risk.trades[command.trade_id]
+    former = (record.price, record.qty)
+    former_fees = (record.buy_fee, record.sell_fee)
+    unbook_trade(state, out, record)
+    give_back(state, record)
+    record.price, record.qty = command.price or record.price, command.qty or record.qty
+    take_again(state, record)
+    buyer, seller = (
+        schedule_of(state.risk, record.instrument_id, state.accounts[account_id].member_id)
+        for account_id in (record.buy_account_id, record.sell_account_id)
+    )
+    value = record.price * record.qty * record.scale
+    record.buy_fee, record.sell_fee = trade_fees(buyer, seller, value, record.aggressor)
+    book_trade(state, out, record)
+    out.emit(
+        TradeCorrected(
+            record.trade_id,
+            record.instrument_id,
+            *former,
+            record.price,
+            record.qty,
+            *former_fees,
+            record.buy_fee,
+            record.sell_fee,
+            state.orders[record.buy_order_id].state(),
+            state.orders[record.sell_order_id].state(),
+            record.currency,
+            command.operator,
+            command.reason,
+        )
+    )
+    revise_last_price(state, out, record, former)
+    schedule_sweep(state)
+
+
+BUST_RULES: dict[type, AdminRule] = {
+    BustTrade: AdminRule(_judge_bust, _bust),
+    CorrectTrade: AdminRule(_judge_correct, _correct),
+}

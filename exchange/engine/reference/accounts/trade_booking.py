@@ -1,0 +1,205 @@
+"""What a trade does to those who traded: position, cost, result, cash, fees, reservations (R8).
+
+Room: booking one trade, and taking it back (R9.4). Settlement is at once: the buyer pays the
+notional to the seller. Futures move no notional: their cost stands in the books only, and what a
+trade closes is paid in cash as variation (VariationSettled). Average cost: an execution against the
+position takes out cost in proportion, rounded down; the whole position takes all of it.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.day_trades import count_day_trades
+from exchange.engine.reference.risk.risk_books import VENUE, Holding, TradeRecord
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.state import Listing, State
+from exchange.engine.risk_views import TradeStatus
+from exchange.model.enums import AssetClass
+from exchange.model.risk_event import PositionAdjusted, TradeFees, VariationSettled
+
+_FUTURE = AssetClass.FUTURE.value
+
+
+class Execution(NamedTuple):
+    """A trade as matching made it; `aggressor` 0 = in an uncross."""
+
+    trade_id: int
+    price: int
+    qty: int
+    aggressor: int
+    buy: Order
+    sell: Order
+
+
+def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -> None:
+    """Book a trade, right after its Trade event; both orders are as they are after it.
+
+    Emits VariationSettled where a future is closed, and TradeFees where there are any.
+    """
+    trade_id, price, qty, aggressor, buy, sell = execution
+    instrument, risk = listing.instrument, state.risk
+    scale = listing.scale
+    value = price * qty * scale
+    record = TradeRecord(
+        trade_id=trade_id,
+        instrument_id=instrument.instrument_id,
+        price=price,
+        qty=qty,
+        aggressor=aggressor,
+        status=TradeStatus.STANDS.value,
+        is_future=int(instrument.asset_class == _FUTURE),
+        day_trades=0,
+        executed_price=price,
+        executed_qty=qty,
+        scale=scale,
+        buy_order_id=buy.order_id,
+        sell_order_id=sell.order_id,
+        buy_account_id=buy.account_id,
+        sell_account_id=sell.account_id,
+        buy_realised=0,
+        sell_realised=0,
+        buy_fee=0,
+        sell_fee=0,
+        currency=instrument.currency,
+    )
+    if risk.fees:
+        buyer = schedule_of(risk, instrument.instrument_id, buy.member_id)
+        seller = schedule_of(risk, instrument.instrument_id, sell.member_id)
+        record.buy_fee, record.sell_fee = trade_fees(buyer, seller, value, aggressor)
+    risk.trades[trade_id] = record
+    count_day_trades(state, record)
+    book_trade(state, out, record)
+    if record.buy_fee or record.sell_fee:
+        out.emit(
+            TradeFees(
+                trade_id,
+                buy.account_id,
+                sell.account_id,
+                record.buy_fee,
+                record.sell_fee,
+                instrument.currency,
+            )
+        )
+    state.reserve(buy)
+    state.reserve(sell)
+    schedule_sweep(state)
+
+
+def book_trade(state: State, out: Emitter, record: TradeRecord) -> None:
+    """Move positions, cost and cash as `record` says, and note the results in it."""
+    value = record.price * record.qty * record.scale
+    record.buy_realised = _take(state, record, record.buy_account_id, record.qty, value)
+    record.sell_realised = _take(state, record, record.sell_account_id, -record.qty, -value)
+    risk, currency = state.risk, record.currency
+    if record.is_future:
+        pay_variation(state, out, record, record.buy_account_id, record.buy_realised)
+        pay_variation(state, out, record, record.sell_account_id, record.sell_realised)
+    else:
+        risk.add_cash(record.buy_account_id, currency, -value)
+        risk.add_cash(record.sell_account_id, currency, value)
+    pay_fees(state, record, 1)
+
+
+def unbook_trade(state: State, out: Emitter, record: TradeRecord) -> None:
+    """Take back exactly what `book_trade` did, whatever was traded since.
+
+    Quantity, cost, result and cash move by what the trade moved them. A position that is then flat
+    keeps no cost: what is left of it becomes result.
+    """
+    value = record.price * record.qty * record.scale
+    realised = (record.buy_realised, record.sell_realised)
+    _give_back(state, out, record, record.buy_account_id, (-record.qty, -value, realised[0]))
+    _give_back(state, out, record, record.sell_account_id, (record.qty, value, realised[1]))
+    if not record.is_future:
+        state.risk.add_cash(record.buy_account_id, record.currency, value)
+        state.risk.add_cash(record.sell_account_id, record.currency, -value)
+    pay_fees(state, record, -1)
+
+
+def pay_fees(state: State, record: TradeRecord, sign: int) -> None:
+    """Charge (1) or give back (-1) the fees of a trade; the venue is the other side."""
+    risk, currency = state.risk, record.currency
+    risk.add_cash(record.buy_account_id, currency, -sign * record.buy_fee)
+    risk.add_cash(record.sell_account_id, currency, -sign * record.sell_fee)
+    risk.add_cash(VENUE, currency, sign * (record.buy_fee + record.sell_fee))
+
+
+def pay_variation(
+    state: State, out: Emitter, record: TradeRecord, account_id: int, amount: int
+) -> None:
+    """Pay what closing a future brought or cost."""
+    if not amount:
+        return
+    state.risk.add_cash(account_id, record.currency, amount)
+    out.emit(
+        VariationSettled(account_id, record.instrument_id, record.price, 0, amount, record.currency)
+    )
+
+
+def settle_finally(
+    state: State, out: Emitter, listing: Listing, price: int, why: tuple[str, str]
+) -> None:
+    """End a future: pay what its positions are worth at a price, and take them away."""
+    instrument_id, currency = listing.instrument.instrument_id, listing.instrument.currency
+    for account_id in sorted(state.positions):
+        qty = state.position(account_id, instrument_id)
+        if not qty:
+            continue
+        held = state.risk.holding(account_id, instrument_id)
+        amount = close_out(held, qty, -qty, -qty * price * listing.scale)
+        state.move_position(account_id, instrument_id, -qty)
+        state.risk.add_cash(account_id, currency, amount)
+        out.emit(VariationSettled(account_id, instrument_id, price, qty, amount, currency))
+        out.emit(PositionAdjusted(account_id, instrument_id, -qty, price, 0, *why))
+    state.risk.finish_trades(instrument_id)
+    schedule_sweep(state)
+
+
+def close_out(held: Holding, position: int, qty: int, value: int) -> int:
+    """Move the cost of a holding by a signed quantity and notional; returns what was realised.
+
+    `position` is the quantity before. Keeps `cost_after == cost_before + value + realised`.
+    """
+    if not position or (position > 0) == (qty > 0):
+        held.cost += value
+        return 0
+    closing = min(abs(qty), abs(position))
+    cost_out = held.cost if closing == abs(position) else held.cost * closing // abs(position)
+    # price * scale divides value, so the part that closes is a whole number.
+    realised = -(value // abs(qty) * closing) - cost_out
+    held.cost += value + realised
+    held.realised += realised
+    return realised
+
+
+def _take(state: State, record: TradeRecord, account_id: int, qty: int, value: int) -> int:
+    held = state.risk.holding(account_id, record.instrument_id)
+    position = state.position(account_id, record.instrument_id)
+    realised = close_out(held, position, qty, value)
+    state.move_position(account_id, record.instrument_id, qty)
+    return realised
+
+
+def _give_back(
+    state: State,
+    out: Emitter,
+    record: TradeRecord,
+    account_id: int,
+    back: tuple[int, int, int],
+) -> None:
+    qty, value, realised = back
+    held = state.risk.holding(account_id, record.instrument_id)
+    state.move_position(account_id, record.instrument_id, qty)
+    held.cost += value - realised
+    held.realised -= realised
+    paid = -realised
+    if not state.position(account_id, record.instrument_id) and held.cost:
+        held.realised -= held.cost
+        paid -= held.cost
+        held.cost = 0
+    if record.is_future:
+        pay_variation(state, out, record, account_id, paid)

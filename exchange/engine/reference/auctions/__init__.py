@@ -1,0 +1,1 @@
+"""Call auctions: price determination, uncross and closing price."""

@@ -1,0 +1,134 @@
+"""R6.4, R6.6: moving on: the uncross where one is due, its extension, the closing price.
+
+Room: the way from one phase into CONTINUOUS, POST_CLOSE or CLOSED, whoever asks for it. It is one
+command or one timer: the whole uncross happens within one entry of the log.
+
+An uncross is due on leaving a call, and before CONTINUOUS whenever a halt interrupted the way to
+the opening, the book is crossed or holds market orders (orders gather in PRE_OPEN and stay through
+halts). If its price lies outside the static band, the call is extended once by its length (an
+untimed one by the length of a volatility call; where there was no call, a volatility call begins);
+if it still does, the instrument is HALTED. CLOSED is the exception: then nothing is executed
+outside the band, and it closes. Where the schedule ends a call in the moment in which it begins, as
+after an outage over the close, nothing is executed: nobody could see its price, or cancel.
+"""
+
+from __future__ import annotations
+
+from exchange.engine.reference.auctions.auction import Uncross
+from exchange.engine.reference.auctions.calls import begin_call, indicated, time_call
+from exchange.engine.reference.auctions.uncross import crossing_pair, uncross, undo_crossing
+from exchange.engine.reference.book.late_trades import average_price
+from exchange.engine.reference.control.breaker import watch_decline
+from exchange.engine.reference.control.phase_change import (
+    BY_ENGINE,
+    BY_SCHEDULE,
+    Why,
+    lead_to,
+    move,
+    stop_call_timers,
+)
+from exchange.engine.reference.control.phase_table import AFTER_CALL, CALL_PHASES
+from exchange.engine.reference.control.timers import later
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.state import Listing, State
+from exchange.model.auction_event import AuctionExtended, ClosingPrice
+from exchange.model.enums import ClosingPriceSource, Phase
+
+_BEFORE_OPENING = frozenset({Phase.PRE_OPEN.value, Phase.OPENING_AUCTION.value})
+
+
+def move_on(state: State, out: Emitter, listing: Listing, to: Phase, why: Why) -> None:
+    """Go to CONTINUOUS or POST_CLOSE, by the uncross where one is due."""
+    executed = False
+    if to == Phase.CONTINUOUS and listing.session.halted_from == Phase.CLOSING_AUCTION:
+        lead_to(state, listing, to)  # AT_THE_CLOSE orders go on waiting
+    if _uncross_is_due(listing, to):
+        found = _found(state, listing, to, why)
+        if found.price and not listing.instrument.band().holds(found.price):
+            if listing.session.is_extended:
+                move(state, out, listing, Phase.HALTED, (BY_ENGINE, "uncross outside the band"))
+            else:
+                _extend(state, out, listing, found.price, to)
+            return
+        executed = uncross(state, out, listing, found) > 0
+    if to == Phase.POST_CLOSE:
+        publish_closing_price(out, listing)
+    move(state, out, listing, to, why)
+    if to == Phase.CONTINUOUS:
+        undo_crossing(state, out, listing)
+    if executed:
+        watch_decline(state, out, listing, listing.last_price)
+
+
+def uncross_before_close(state: State, out: Emitter, listing: Listing, why: Why) -> None:
+    """On the way to CLOSED: uncross a call, unless its price lies outside the static band."""
+    if listing.phase not in CALL_PHASES:
+        return
+    found = _found(state, listing, Phase.CLOSED, why)
+    if found.price and not listing.instrument.band().holds(found.price):
+        return
+    uncross(state, out, listing, found)
+
+
+def end_call(state: State, out: Emitter, listing: Listing) -> None:
+    """A timed call and its random extension are over."""
+    to = Phase(listing.session.next_phase or AFTER_CALL[listing.phase])
+    move_on(state, out, listing, to, (BY_ENGINE, "end of the call"))
+
+
+def publish_closing_price(out: Emitter, listing: Listing) -> None:
+    """R6.6, once a day: on entering POST_CLOSE, or CLOSED without it."""
+    price, source = closing_price(listing)
+    if price:
+        out.emit(ClosingPrice(listing.instrument.instrument_id, price, source.value))
+
+
+def closing_price(listing: Listing) -> tuple[int, ClosingPriceSource]:
+    """R6.6: price of today's closing auction, else of the late trades, else reference price."""
+    session = listing.session
+    if session.auction_close:
+        return session.auction_close, ClosingPriceSource.CLOSING_AUCTION
+    if session.has_traded:
+        average = average_price(session.late, listing.instrument.tick_size)
+        return average or listing.last_price, ClosingPriceSource.LAST_TRADE
+    return listing.instrument.reference_price, ClosingPriceSource.REFERENCE
+
+
+def final_price(listing: Listing) -> int:
+    """What is paid for a position that ends now: the closing price, else that of a day before."""
+    return closing_price(listing)[0] or listing.last_price
+
+
+def _uncross_is_due(listing: Listing, to: Phase) -> bool:
+    if listing.phase in CALL_PHASES:
+        return True
+    book = listing.book
+    return to == Phase.CONTINUOUS and (
+        not _BEFORE_OPENING.isdisjoint((listing.phase, listing.session.halted_from))
+        or crossing_pair(book) is not None
+        or book.has_market_orders()
+    )
+
+
+def _found(state: State, listing: Listing, to: Phase, why: Why) -> Uncross:
+    """What the uncross executes: nothing if the schedule ends the day's last call as it begins."""
+    session = listing.session
+    length_ns = session.call_length_ns
+    begins = length_ns > 0 and session.call_end_ns == later(state.now_ns, length_ns)
+    if begins and to != Phase.CONTINUOUS and why[0] == BY_SCHEDULE:
+        return Uncross()
+    return indicated(state, listing)
+
+
+def _extend(state: State, out: Emitter, listing: Listing, price: int, to: Phase) -> None:
+    session = listing.session
+    length_ns = session.call_length_ns or session.rules.volatility_call_ns
+    if listing.phase in CALL_PHASES:
+        stop_call_timers(state, listing)
+        time_call(state, listing, length_ns)
+    else:
+        why = (BY_ENGINE, "uncross outside the band")
+        begin_call(state, out, listing, Phase.VOLATILITY_AUCTION, why, length_ns=length_ns)
+    session.is_extended = True
+    session.next_phase = to.value
+    out.emit(AuctionExtended(listing.instrument.instrument_id, price, session.call_end_ns))

@@ -1,0 +1,1 @@
+"""The lit order book and continuous matching."""

@@ -1,0 +1,90 @@
+"""R9.4, R6.6: the last price after a bust or a correction.
+
+Room: one rule. What never was is no last price. If the trade that was revised gave it, the newest
+trade of the day that stands gives it now, as corrected; without one there is none, and the
+reference price counts. Collars, marks, the dynamic reference and the closing price follow, as on a
+consolidated tape, whose cancels and errors carry the last price anew. The price of the closing
+auction counts as long as enough of it stands at that price, one that an operator named (R6.6)
+whatever becomes of the trades. Nothing is triggered by it, and stops stay where the trade left
+them. But one that it triggered while nothing could be released, as in a closing auction, waits on.
+"""
+
+from __future__ import annotations
+
+from exchange.engine.reference.auctions.call_end import closing_price, publish_closing_price
+from exchange.engine.reference.book.late_trades import revise_late_trade
+from exchange.engine.reference.book.trade import NO_AGGRESSOR
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.stops import take_back_print
+from exchange.engine.reference.risk.risk_books import TradeRecord
+from exchange.engine.reference.state import Listing, State
+from exchange.engine.risk_views import TradeStatus
+from exchange.model.dark import is_dark
+from exchange.model.enums import Phase
+
+_CLOSED = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
+
+
+def revise_last_price(
+    state: State, out: Emitter, record: TradeRecord, former: tuple[int, int]
+) -> None:
+    """Take the last price anew if it was that of the trade: `former` is its price and quantity."""
+    listing = state.listings[record.instrument_id]
+    if _is_dark(state, record):
+        return
+    session = listing.session
+    closing = closing_price(listing)
+    stands = record.status == TradeStatus.STANDS
+    now = (record.price, record.qty) if stands else (0, 0)
+    revise_late_trade(session.late, record.trade_id, former, now)
+    is_last = (listing.last_price, listing.last_qty) == former
+    if is_last:
+        last = _newest_print(state, record.instrument_id)
+        session.has_traded &= last is not None
+        listing.last_price, listing.last_qty = (last.price, last.qty) if last else (0, 0)
+        state.calls_touched.add(record.instrument_id)
+    if is_last or former[0] in (session.dynamic_base, *(price for _, price in session.trail)):
+        session.trail.clear()
+        session.dynamic_base = listing.last_price if session.has_traded else 0
+    take_back_print(listing, former[0])
+    if _is_of_auction(record, session.auction_close) and not _auction_price_stands(state, listing):
+        session.auction_close = 0
+    if listing.phase in _CLOSED and closing_price(listing) != closing:
+        publish_closing_price(out, listing)
+
+
+def _is_dark(state: State, record: TradeRecord) -> bool:
+    return is_dark(state.orders[record.buy_order_id].flags)
+
+
+def _is_of_auction(record: TradeRecord, price: int) -> bool:
+    return (record.aggressor, record.executed_price) == (NO_AGGRESSOR, price)
+
+
+def _auction_price_stands(state: State, listing: Listing) -> bool:
+    """Whether enough of the closing auction, the last trades of the day, stands at its price."""
+    price = listing.session.auction_close
+    needed = max(listing.session.rules.min_closing_qty, 1)
+    for record in reversed(state.risk.trades.values()):
+        other = record.instrument_id != listing.instrument.instrument_id
+        if other or _is_dark(state, record):
+            continue
+        if not _is_of_auction(record, price):
+            return False
+        if record.status == TradeStatus.STANDS and record.price == price:
+            needed -= record.qty
+            if needed <= 0:
+                return True
+    return False
+
+
+def _newest_print(state: State, instrument_id: int) -> TradeRecord | None:
+    """The newest trade of the day that stands; None also where only former terms have any."""
+    for record in reversed(state.risk.trades.values()):
+        if record.instrument_id != instrument_id or record.status == TradeStatus.BUSTED:
+            continue
+        if record.status == TradeStatus.FINAL:
+            return None
+        if not _is_dark(state, record):
+            return record
+    return None

@@ -1,0 +1,1 @@
+"""Market control: reference data, phases, schedules, halts and sessions."""

@@ -1,0 +1,100 @@
+"""R2: the step from one phase to another, and what always goes with it.
+
+Room: the one place that assigns a phase. It keeps in step what hangs on it: a call that is left
+loses its timers, what opens the breaker's halt, crossing sessions of the dark book are on the
+agenda in CONTINUOUS only, and AT_THE_CLOSE orders are in the book during the closing call, also
+while a halt interrupts it, and parked beside it otherwise. It uncrosses nothing (`call_end.py`).
+
+The phase is the new one at once; PhaseChanged stands last among the command's events (R11.1).
+"""
+
+from __future__ import annotations
+
+from exchange.engine.reference.control.phase_table import OPEN_PHASES
+from exchange.engine.reference.control.session_state import BREAKERS, NOTHING_INDICATED
+from exchange.engine.reference.control.timers import TimerKind
+from exchange.engine.reference.dark.dark_agenda import begin_crossings
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.state import Listing, State, is_in_closing_call
+from exchange.model.enums import Phase, TimeInForce
+from exchange.model.event import PhaseChanged
+
+BY_ENGINE = ""
+"""Operator of a phase change that nobody asked for: bands, breaker, the end of a timed call."""
+
+BY_SCHEDULE = "schedule"
+"""Operator of a phase change that the schedule asked for."""
+
+Why = tuple[str, str]
+"""Operator and reason of a phase change."""
+
+
+def move(state: State, out: Emitter, listing: Listing, phase: Phase, why: Why) -> None:
+    """Put an instrument into a phase."""
+    previous = listing.phase
+    was_closing = is_in_closing_call(listing)
+    session = listing.session
+    instrument_id = listing.instrument.instrument_id
+    stop_call_timers(state, listing)
+    session.indicated = NOTHING_INDICATED
+    session.is_extended = False
+    listing.book.bids.curve = listing.book.asks.curve = None
+    if phase in OPEN_PHASES:
+        forget_reopening(state, listing)
+    if phase != Phase.HALTED:
+        session.halted_from = 0
+    elif previous != Phase.HALTED:
+        session.halted_from = previous
+    listing.phase = phase.value
+    if Phase.CONTINUOUS in (phase, previous):
+        begin_crossings(state, listing)
+    _park_or_gather(state, listing, was_closing=was_closing)
+    out.emit_last(PhaseChanged(instrument_id, phase.value, previous, *why))
+
+
+def forget_reopening(state: State, listing: Listing) -> None:
+    """The breaker's halt holds an instrument no longer."""
+    session = listing.session
+    if session.reopen_ns:
+        instrument_id = listing.instrument.instrument_id
+        state.timers.discard(session.reopen_ns, TimerKind.REOPENING, instrument_id)
+        session.reopen_ns = 0
+        session.holds &= ~BREAKERS
+
+
+def lead_to(state: State, listing: Listing, phase: int) -> None:
+    """Let the reopening of a halted instrument lead to another phase."""
+    was_closing = is_in_closing_call(listing)
+    listing.session.halted_from = phase
+    _park_or_gather(state, listing, was_closing=was_closing)
+
+
+def hold_back(state: State, out: Emitter, listing: Listing, phase: Phase, operator: str) -> None:
+    """Halt a closed instrument in the moment in which it would open into this phase (R7.4)."""
+    move(state, out, listing, Phase.HALTED, (operator, "halted while closed"))
+    lead_to(state, listing, phase.value)
+
+
+def _park_or_gather(state: State, listing: Listing, *, was_closing: bool) -> None:
+    is_closing = is_in_closing_call(listing)
+    if is_closing == was_closing:
+        return
+    book = listing.book
+    if is_closing:
+        for order in list(book.parked.values()):
+            book.remove(order)
+            book.add(order)
+        return
+    for order in state.open_orders.select(instrument_id=listing.instrument.instrument_id):
+        if order.time_in_force == TimeInForce.AT_THE_CLOSE:
+            book.remove(order)
+            book.park(order)
+
+
+def stop_call_timers(state: State, listing: Listing) -> None:
+    """Forget when the running call was to end."""
+    session = listing.session
+    instrument_id = listing.instrument.instrument_id
+    state.timers.discard(session.call_end_ns, TimerKind.CALL_END, instrument_id)
+    state.timers.discard(session.uncross_ns, TimerKind.CALL_UNCROSS, instrument_id)
+    session.call_length_ns = session.call_end_ns = session.uncross_ns = session.next_phase = 0

@@ -1,0 +1,272 @@
+"""R1.2: instruments, members and accounts are created, changed and retired by admin commands.
+
+Room: reference data. Names are unique for ever, also those of retired instruments; ids come from
+counters (R1.4). What fields may be is `Instrument.fault()` and `NAME_PATTERN`, here is only when.
+
+What a unit of an instrument is worth changes only while nobody holds it, and its trades of before
+are final then: a bust would bring back positions that mean other money. A future that is retired is
+settled for good, as nobody could trade or deliver it any more: at the reference price if the same
+update names one, the final settlement price, else at the closing price as it would be now.
+
+A new reference price before the first trade of a day (an ex-date) is where the dynamic band begins.
+One that is set after trading, in POST_CLOSE or CLOSED, is the closing price of that day (R6.6).
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from exchange.engine.reference.accounts.trade_booking import settle_finally
+from exchange.engine.reference.auctions.call_end import final_price, publish_closing_price
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.phase_change import move
+from exchange.engine.reference.control.schedule import drop_schedule
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.removal import cancel_all
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.state import Listing, State
+from exchange.model.command import (
+    UNKNOWN_ID,
+    CreateAccount,
+    CreateInstrument,
+    CreateMember,
+    UpdateAccount,
+    UpdateInstrument,
+    UpdateMember,
+)
+from exchange.model.enums import (
+    AssetClass,
+    CancelReason,
+    InstrumentStatus,
+    Phase,
+    Standing,
+    is_number_of,
+)
+from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
+from exchange.model.instrument import (
+    ALL_FIELDS,
+    NAME_PATTERN,
+    Account,
+    Instrument,
+    Member,
+    mask_of,
+    masked,
+)
+from exchange.model.reject import RejectReason as R
+
+_REFERENCE_PRICE = mask_of(["reference_price"])
+_AFTER_TRADING = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
+_FIXED_WITH_POSITIONS = ("asset_class", "currency", "qty_decimals", "contract_multiplier")
+_FIXED_WITH_OPEN_ORDERS = ("tick_size", "lot_size", *_FIXED_WITH_POSITIONS)
+
+
+def _judge_create_instrument(state: State, command: CreateInstrument) -> Verdict:
+    instrument = command.instrument
+    fault = instrument.fault()
+    if fault:
+        return refuse(R.INVALID_SYMBOL if fault == "symbol" else R.INVALID_FIELD, fault)
+    if instrument.status != InstrumentStatus.ACTIVE:
+        return refuse(R.INVALID_FIELD, "status")
+    if instrument.symbol in state.instrument_ids:
+        return refuse(R.SYMBOL_EXISTS, instrument.symbol)
+    return _next_id(state.last_instrument_id, "instruments")
+
+
+def _create_instrument(state: State, out: Emitter, command: CreateInstrument) -> None:
+    state.last_instrument_id += 1
+    instrument = msgspec.structs.replace(command.instrument, instrument_id=state.last_instrument_id)
+    state.add_listing(instrument)
+    out.emit(InstrumentChanged(1, instrument))
+
+
+def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict:
+    instrument_id = command.instrument.instrument_id
+    listing = state.listings.get(instrument_id)
+    if listing is None:
+        return refuse(R.UNKNOWN_SYMBOL, command.instrument.symbol)
+    former = listing.instrument
+    if former.status == InstrumentStatus.RETIRED:
+        return refuse(R.INSTRUMENT_RETIRED, former.symbol)
+    if not 1 <= command.mask <= ALL_FIELDS:
+        return refuse(R.INVALID_FIELD, "mask")
+    instrument = masked(former, command.instrument, command.mask)
+    if instrument.symbol != former.symbol:
+        return refuse(R.INVALID_FIELD, "symbol")
+    fault = instrument.fault()
+    if fault:
+        return refuse(R.INVALID_FIELD, fault)
+    if instrument == former and not _names_closing_price(listing, command):
+        return refuse(R.NO_CHANGE)
+    if any(instrument_id in held for held in state.positions.values()):
+        if changed := _changes_units(instrument, former):
+            return refuse(R.POSITIONS_EXIST, changed)
+        if _ends_future(instrument) and not (listing.last_price or instrument.reference_price):
+            return refuse(R.POSITIONS_EXIST, "reference_price")
+    if state.open_orders.has_any(instrument_id):
+        for field in _FIXED_WITH_OPEN_ORDERS:
+            if getattr(instrument, field) != getattr(former, field):
+                return refuse(R.OPEN_ORDERS_EXIST, field)
+    return Verdict(target_id=instrument_id)
+
+
+def _changes_units(instrument: Instrument, former: Instrument) -> str:
+    """The first changed field that says what a unit is worth, or ""."""
+    return next(
+        (
+            field
+            for field in _FIXED_WITH_POSITIONS
+            if getattr(instrument, field) != getattr(former, field)
+        ),
+        "",
+    )
+
+
+def _ends_future(instrument: Instrument) -> bool:
+    is_future = instrument.asset_class == AssetClass.FUTURE
+    return is_future and instrument.status == InstrumentStatus.RETIRED
+
+
+def _names_closing_price(listing: Listing, command: UpdateInstrument) -> bool:
+    """R6.6: a reference price that is set after the trading of the day is its closing price.
+
+    One that stays as it is counts if nothing else is named: it may have come along.
+    """
+    price, former = command.instrument.reference_price, listing.instrument.reference_price
+    is_named = command.mask == _REFERENCE_PRICE or (
+        command.mask & _REFERENCE_PRICE and price != former
+    )
+    has_ended = listing.phase in _AFTER_TRADING and listing.session.has_traded
+    return bool(is_named and price and has_ended)
+
+
+def _ended_by_update(state: State, command: UpdateInstrument) -> list[Order]:
+    instrument_id = command.instrument.instrument_id
+    former = state.listings[instrument_id].instrument
+    now = masked(former, command.instrument, command.mask)
+    retires = now.status == InstrumentStatus.RETIRED
+    return state.open_orders.select(instrument_id=instrument_id) if retires else []
+
+
+def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) -> None:
+    """Take the new terms; retiring cancels what is open and closes the instrument for good."""
+    listing = state.listings[command.instrument.instrument_id]
+    former = listing.instrument
+    ended = _ended_by_update(state, command)
+    is_closing_price = _names_closing_price(listing, command)
+    if is_closing_price:
+        listing.session.has_traded = False
+        listing.session.auction_close = 0
+        listing.session.late.clear()
+    instrument = listing.instrument = masked(former, command.instrument, command.mask)
+    if _changes_units(instrument, former):
+        state.risk.finish_trades(instrument.instrument_id)
+    if instrument.reference_price != former.reference_price and not listing.session.has_traded:
+        listing.session.trail.clear()
+        listing.session.dynamic_base = 0
+    out.emit(InstrumentChanged(0, instrument))
+    if is_closing_price:
+        publish_closing_price(out, listing)
+    state.calls_touched.add(instrument.instrument_id)
+    why = (command.operator, "retired")
+    if instrument.status == InstrumentStatus.RETIRED:
+        cancel_all(state, out, ended, CancelReason.INSTRUMENT_RETIRED)
+        drop_schedule(state, listing)
+        if listing.phase != Phase.CLOSED:
+            move(state, out, listing, Phase.CLOSED, why)
+    if _ends_future(instrument):
+        named = instrument.reference_price if command.mask & _REFERENCE_PRICE else 0
+        settle_finally(state, out, listing, named or final_price(listing), why)
+    schedule_sweep(state)
+
+
+def _judge_create_member(state: State, command: CreateMember) -> Verdict:
+    if not NAME_PATTERN.fullmatch(command.name):
+        return refuse(R.INVALID_NAME, "name")
+    if command.name in state.member_ids:
+        return refuse(R.NAME_EXISTS, command.name)
+    verdict = _next_id(state.last_account_id, "accounts")
+    return verdict if verdict.reason else _next_id(state.last_member_id, "members")
+
+
+def _create_member(state: State, out: Emitter, command: CreateMember) -> None:
+    """Add the member, and one account of the same name."""
+    state.last_member_id += 1
+    member = Member(state.last_member_id, command.name)
+    state.put_member(member)
+    out.emit(MemberChanged(1, member))
+    _add_account(state, out, member.member_id, command.name)
+
+
+def _judge_update_member(state: State, command: UpdateMember) -> Verdict:
+    member = state.members.get(command.member_id)
+    if member is None:
+        return refuse(R.UNKNOWN_MEMBER)
+    return _judge_standing(member.standing, command.standing, member.member_id)
+
+
+def _update_member(state: State, out: Emitter, command: UpdateMember) -> None:
+    former = state.members[command.member_id]
+    member = msgspec.structs.replace(former, standing=command.standing)
+    state.put_member(member)
+    out.emit(MemberChanged(0, member))
+
+
+def _judge_create_account(state: State, command: CreateAccount) -> Verdict:
+    if command.member_id not in state.members:
+        return refuse(R.UNKNOWN_MEMBER)
+    if not NAME_PATTERN.fullmatch(command.name):
+        return refuse(R.INVALID_NAME, "name")
+    if (command.member_id, command.name) in state.account_ids:
+        return refuse(R.NAME_EXISTS, command.name)
+    return _next_id(state.last_account_id, "accounts")
+
+
+def _create_account(state: State, out: Emitter, command: CreateAccount) -> None:
+    _add_account(state, out, command.member_id, command.name)
+
+
+def _judge_update_account(state: State, command: UpdateAccount) -> Verdict:
+    account = state.accounts.get(command.account_id)
+    if account is None:
+        return refuse(R.UNKNOWN_ACCOUNT)
+    return _judge_standing(account.standing, command.standing, account.account_id)
+
+
+def _update_account(state: State, out: Emitter, command: UpdateAccount) -> None:
+    former = state.accounts[command.account_id]
+    account = msgspec.structs.replace(former, standing=command.standing)
+    state.put_account(account)
+    out.emit(AccountChanged(0, account))
+
+
+def _add_account(state: State, out: Emitter, member_id: int, name: str) -> None:
+    state.last_account_id += 1
+    account = Account(state.last_account_id, member_id, name)
+    state.put_account(account)
+    out.emit(AccountChanged(1, account))
+
+
+def _judge_standing(former: int, standing: int, target_id: int) -> Verdict:
+    if not is_number_of(Standing, standing):
+        return refuse(R.INVALID_FIELD, "standing")
+    if former == standing:
+        return refuse(R.NO_CHANGE)
+    return Verdict(target_id=target_id)
+
+
+def _next_id(last_id: int, what: str) -> Verdict:
+    # UNKNOWN_ID means "no such thing" in commands and is never given to anything.
+    if last_id + 1 >= UNKNOWN_ID:
+        return refuse(R.LIMIT_REACHED, what)
+    return Verdict(target_id=last_id + 1)
+
+
+REFDATA_RULES: dict[type, AdminRule] = {
+    CreateInstrument: AdminRule(_judge_create_instrument, _create_instrument),
+    UpdateInstrument: AdminRule(_judge_update_instrument, _update_instrument, _ended_by_update),
+    CreateMember: AdminRule(_judge_create_member, _create_member),
+    UpdateMember: AdminRule(_judge_update_member, _update_member),
+    CreateAccount: AdminRule(_judge_create_account, _create_account),
+    UpdateAccount: AdminRule(_judge_update_account, _update_account),
+}

@@ -1,0 +1,1 @@
+"""Order entry: validation, deduplication, new, cancel, replace, stops and pegs."""

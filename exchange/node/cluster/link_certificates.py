@@ -1,0 +1,139 @@
+"""The certificates of the links between nodes, at the start and when they change.
+
+Room: from the files of `[cluster.tls]` to the identity that the links shake hands with. Links that
+are open stay. Files that do not fit each other change nothing, and are an alarm.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from exchange.config.cluster_config import ClusterTls
+from exchange.config.watched_files import WatchedFiles
+from exchange.errors import OperatorFault
+from exchange.gateway.access.certificate_expiry import EXPIRY_ALARM_S, certificate_seen, not_after_s
+from exchange.gateway.access.served_certificates import read_pem
+from replication.links.identity import LinkIdentity, names_of
+from replication.links.port import LinkError
+
+if TYPE_CHECKING:
+    from exchange.gateway.access.revocation_lists import RevocationLists
+
+log = logging.getLogger("lockstep.node")
+
+
+class LinkCertificates:
+    """Keeps the identity of a node's links at what its files say. Event loop thread only.
+
+    Args:
+        tls: names the files.
+        name: of the node.
+
+    Raises:
+        LinkError: the files cannot be used.
+        OperatorFault: they are another node's, or the revocation lists cannot be used.
+
+    Attributes:
+        identity: for the links.
+    """
+
+    def __init__(self, tls: ClusterTls, name: str) -> None:
+        self._tls = tls
+        self._name = name
+        self._files = WatchedFiles(tls.cert, tls.key, tls.ca)
+        self.identity = _read(tls, name)
+        self._ends_s = identity_end_s(self.identity)
+        self._lists: RevocationLists | None = None
+        if tls.crl:
+            from exchange.gateway.access import revocation_lists as lists  # noqa: PLC0415 - takes 10 MB
+
+            named = (
+                lists.Setting("cluster.tls.crl", tls.crl),
+                lists.Setting("cluster.tls.ca", tls.ca),
+            )
+            self._lists = lists.RevocationLists(*named)
+            self.identity.why_refused = self._lists.why_refused
+        self._certificate = read_pem("cluster.tls.cert", tls.cert)
+        self._problem = ""
+
+    def alarm(self, now_s: float) -> str:
+        """Take over changed files; what is wrong with them or will be soon, "" = nothing."""
+        if self._files.to_be_read(now_s):
+            try:
+                self._take_over()
+            except (LinkError, OperatorFault) as error:
+                self._files.could_not_be_used(now_s)
+                self._problem = (
+                    f"{error}. The links between nodes use what was there before: put a "
+                    "certificate, its key and its authority there that fit each other"
+                )
+        revocations = ""
+        if self._lists is not None:
+            self._lists.renew()
+            revocations = self._own_revocation(self._lists) or self._lists.alarm(now_s)
+        return self._problem or expiry_alarm(self._ends_s, now_s) or revocations
+
+    def _own_revocation(self, lists: RevocationLists) -> str:
+        if not lists.why_refused(self._certificate):
+            return ""
+        return (
+            f"cluster.tls.cert = {self._tls.cert!r} was revoked, and no other node hears this one: "
+            "put a new certificate and its key there (`exctl pki issue`); the node takes them over "
+            "by itself"
+        )
+
+    def _take_over(self) -> None:
+        certificate = read_pem("cluster.tls.cert", self._tls.cert)
+        found = _read(self._tls, self._name)
+        ends_s = identity_end_s(found)
+        if not ends_s:
+            raise OperatorFault(
+                f"cluster.tls.cert = {self._tls.cert!r} is not valid today, or of no authority in "
+                f"{self._tls.ca!r}"
+            )
+        self.identity.become(found)
+        self._ends_s, self._certificate, self._problem = ends_s, certificate, ""
+        log.info(
+            "%s has changed: new links use its certificate, which ends on %s",
+            self._tls.cert,
+            time.strftime("%Y-%m-%d", time.gmtime(ends_s)),
+        )
+
+
+def identity_end_s(identity: LinkIdentity) -> float:
+    """When its certificate or the authority of that ends, Unix time; 0.0 if it proves nothing now.
+
+    Another authority beside its own may end: the others that it signed tell that themselves.
+    """
+    seen = certificate_seen(identity.server, identity.client)
+    if not seen:
+        return 0.0
+    authorities = identity.client.get_ca_certs()
+    own = [one for one in authorities if one["subject"] == seen["issuer"]]
+    return min(not_after_s(seen), max(not_after_s(one) for one in own or authorities))
+
+
+def expiry_alarm(ends_s: float, now_s: float) -> str:
+    """What to tell of certificates that end at `ends_s`; "" while there is time."""
+    if ends_s - now_s > EXPIRY_ALARM_S:
+        return ""
+    end = time.strftime("end on %Y-%m-%d", time.gmtime(ends_s)) if ends_s else "are not valid"
+    return (
+        f"the certificates of the links between nodes {end}, and without them no node hears "
+        "another: make new ones (`exctl pki renew`) and put them in place of the old ones; the "
+        "nodes take them over by themselves"
+    )
+
+
+def _read(tls: ClusterTls, name: str) -> LinkIdentity:
+    identity = LinkIdentity(Path(tls.cert), Path(tls.key), Path(tls.ca))
+    named = names_of(certificate_seen(identity.server, identity.client))
+    if named and name not in named:
+        raise OperatorFault(
+            f"cluster.tls.cert {tls.cert} is the identity of {', '.join(sorted(named))}, and this "
+            f"is {name}: no other node would let it in. Give it its own certificate and key"
+        )
+    return identity

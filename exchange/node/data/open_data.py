@@ -1,0 +1,79 @@
+"""Opening the data directory of a node as its configuration says.
+
+Room: who may open what is storage's; here it is asked besides whether the log was written under the
+rules of this build. Under others its replay would come to another state.
+"""
+
+from __future__ import annotations
+
+import logging
+import uuid
+from pathlib import Path
+from typing import Final
+
+from exchange.config.node_config import NodeConfig
+from exchange.model.engine_version import ENGINE_VERSION
+from storage.data_directory import DataDirectory
+from storage.errors import ForeignDataError
+from storage.marker import read_marker
+
+log = logging.getLogger("lockstep.node")
+
+ENGINE_VERSION_KEY: Final = "engine_version"
+"""Fact of the directory: the number in decimal."""
+
+_OWN: Final = str(ENGINE_VERSION).encode()
+
+
+def open_data(config: NodeConfig) -> DataDirectory:
+    """The data directory of a node, made if it is not there.
+
+    Raises StorageError; a ForeignDataError too where its entries are of another engine version.
+    """
+    if config.durability != "sync":
+        log.warning('durability = "%s" is no more: taken as "sync"', config.durability)
+    path = Path(config.data_dir)
+    cluster_id = config.cluster_id
+    if not cluster_id and read_marker(path) is None:
+        cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
+    data = DataDirectory.open(
+        path,
+        create=True,
+        cluster_id=cluster_id,
+        log_map_bytes=config.log_map_bytes,
+        index_map_bytes=config.index_map_bytes,
+    )
+    try:
+        _take_rules(data)
+    except BaseException:
+        data.close()
+        raise
+    return data
+
+
+def has_own_rules(data: DataDirectory) -> bool:
+    """Whether the log of a directory goes on under the rules of this build."""
+    return data.meta.get(ENGINE_VERSION_KEY) == _OWN
+
+
+def note_own_rules(data: DataDirectory) -> None:
+    """From now on it does; durable on return."""
+    data.meta.put_many({ENGINE_VERSION_KEY: _OWN})
+
+
+# Noted before the first entry; an empty log has no meaning yet.
+def _take_rules(data: DataDirectory) -> None:
+    if has_own_rules(data):
+        return
+    if data.journal.last_index:
+        stored = data.meta.get(ENGINE_VERSION_KEY)
+        was = f"engine version {stored.decode()}" if stored else "an engine without a version"
+        raise ForeignDataError(
+            data.path,
+            f"its log was written under the rules of {was}, this program has those of engine "
+            f"version {ENGINE_VERSION}, which would make another state of it",
+            f"`exctl journal upgrade --data {data.path}` lets the market go on, if the last thing "
+            "it did was a snapshot. Else go on with the program that wrote it, or begin with an "
+            "empty directory (--data).",
+        )
+    note_own_rules(data)

@@ -1,0 +1,60 @@
+"""What a node keeps of its log: which entries may go, by the limits of the `[retention]` table.
+
+Room: the decision only; `storage.archive` moves what goes, and it alone removes anything.
+
+Never goes: what recovery may need, which is everything after the oldest sound snapshot that is
+kept, and the newest entry, which tells the epoch.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from typing import Final
+
+from exchange.config.node_config import RetentionConfig
+from exchange.model.codec import decode_entry_head
+from storage.data_directory import DataDirectory
+
+DAY_NS: Final = 86_400 * 1_000_000_000
+
+SPARE: Final = 8
+"""A log that has reached its limit of bytes is made shorter by an eighth of it, and old days go
+whole, at midnight UTC: else every check would move a few entries to a file of their own."""
+
+
+def first_needed(data: DataDirectory) -> int:
+    """The first entry that recovery may need; `first_index` when nothing may go."""
+    journal = data.journal
+    if data.snapshots.oldest_index < journal.first_index:
+        return journal.first_index  # pruned as far as can be: no need to read the snapshot again
+    oldest = data.snapshots.oldest_verified()
+    if (
+        oldest is None
+        or not journal.first_index <= oldest.log_index <= journal.last_index
+        or journal.chain_digest(oldest.log_index) != oldest.chain_digest
+    ):
+        return journal.first_index
+    return min(oldest.log_index + 1, journal.last_index)
+
+
+def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
+    """The first entry that stays; `first_index` = all stay.
+
+    Ages are counted from the newest entry: a wall clock that jumps removes nothing.
+    """
+    journal = data.journal
+    first, end = journal.first_index, journal.last_index + 1
+    wanted = first
+
+    def time_of(index: int) -> int:
+        return decode_entry_head(journal.read(index)).ts_ns
+
+    if limits.days and first < end:
+        oldest_ns = (time_of(end - 1) // DAY_NS - limits.days) * DAY_NS
+        wanted += bisect_left(range(first, end), oldest_ns, key=time_of)
+    size = data.log_bytes()
+    if 0 < limits.bytes < size:
+        excess = size - limits.bytes + limits.bytes // SPARE
+        wanted = max(wanted, first + -(-(end - first) * excess // size))
+    # Last, because it reads a whole snapshot.
+    return min(wanted, first_needed(data)) if wanted > first else first

@@ -1,0 +1,384 @@
+"""The running market of one node: the way of a command to its outcome, and the feeds.
+
+Room: joins sequencer, engine and feeds on two threads, and is what the gateway calls `Core`.
+
+    gateway (event loop thread)            committer thread
+      submit ─────────────────▶ queue ───▶ log.append ─▶ committed ─▶ engine.apply
+      Outcome ◀── deliver: directory, books, history, executions, trades ◀──┘
+
+On a follower the entries come from the log alone; the rest is the same.
+
+`deliver` runs on the event loop thread, once an entry, in log order: names, then answers, then
+everything else that is folded from events (`deferred_feeds.py`), at the latest when somebody looks
+at
+it, so that whoever gets an answer finds its effect in every query.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Any, NamedTuple, TypeVar
+
+from exchange.engine.capture import Captured, SnapshotBytes
+from exchange.engine.port import Engine
+from exchange.errors import ExchangeError, NotLeader, NotServing, Overloaded
+from exchange.feeds.history import History
+from exchange.feeds.history_range import range_digest
+from exchange.feeds.projections import Projections
+from exchange.gateway.ports import DigestResult, EventRange, NodeStatus, SnapshotResult
+from exchange.ledger.ledger import Ledger
+from exchange.model.batch import Outcome
+from exchange.model.codec import command_kinds, encode_command
+from exchange.model.command import LOWERS_RISK, EpochStarted
+from exchange.model.event import TradingDayChanged
+from exchange.model.event_scan import kinds_of
+from exchange.model.risk_event import EmergencyClosed
+from exchange.node.market.alarms import DISK, Alarms
+from exchange.node.market.deferred_feeds import LateFold
+from exchange.node.market.leadership import Leadership
+from exchange.node.market.member_rates import MemberRates
+from exchange.node.market.session_ends import SessionEnds
+from exchange.node.market.snapshot_pace import SnapshotPace
+from exchange.node.market.snapshot_taker import SnapshotTaker
+from exchange.node.market.unanswered import fail_all, failure_of, nothing
+from exchange.sequencer.applier import Applied
+from exchange.sequencer.committer import Committer, Handover
+from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
+from exchange.sequencer.sequencer import Bounds, Sequencer, Submission
+
+T = TypeVar("T")
+
+_EMERGENCY = kinds_of(EmergencyClosed)
+_DAY_END = kinds_of(TradingDayChanged)
+
+CLOCK_CORRECTION_NS = 5_000_000_000
+"""A clock that is set back by less is waited for without a word."""
+
+NO_ROOM = (
+    "there is no room on the disk of the node that leads: it is below the reserve "
+    "(limits.disk_reserve_bytes), and only cancels, halts and kill switches are taken"
+)
+"""What members read too; the alarm tells operators where and what to do."""
+
+
+class Identity(NamedTuple):
+    """Who this node is; `endpoint_of` gives HOST:PORT of a node's API by its name."""
+
+    cluster_id: str
+    node_name: str
+    endpoint_of: Callable[[str], str] = lambda _: ""
+
+
+class Parts(NamedTuple):
+    """What the composition root has built; the engine stands at what is known to be committed.
+
+    `member_rate`: commands a second that one member may send; 0 = any number.
+    """
+
+    engine: Engine
+    log: ReplicatedLog
+    clock: Clock
+    history: History[Any]
+    bounds: Bounds
+    alarms: Alarms
+    member_rate: int = 0
+
+
+class MarketCore:
+    """Sequencer, engine and feeds of one node, as the gateway's `Core`.
+
+    Args:
+        store_snapshot: stores (log_index, next_event_seq, payload) and returns the result; runs on
+            a thread of its own.
+        on_fault: called once, on any thread, when the node must stop.
+        describe: makes this node's status from the figures that the core knows.
+        pace: when a snapshot is taken without being asked for.
+
+    Attributes:
+        directory: names and ids, as of `applied_index`.
+        applied_index: log index of the newest entry whose events were delivered.
+        events_digest: running digest over all events up to there.
+        leadership: what this node may answer now.
+    """
+
+    def __init__(
+        self,
+        identity: Identity,
+        parts: Parts,
+        *,
+        store_snapshot: Callable[[int, int, SnapshotBytes], SnapshotResult],
+        on_fault: Callable[[BaseException], None],
+        describe: Callable[[MarketCore], list[NodeStatus]],
+        pace: SnapshotPace,
+    ) -> None:
+        self.cluster_id = identity.cluster_id
+        self.node_name = identity.node_name
+        self.engine_name = parts.engine.name
+        self._history = parts.history
+        self._on_fault = on_fault
+        self._describe = describe
+        self._pace = pace
+        self._snapshots = SnapshotTaker(
+            query=self.query,
+            settle=self._settle,
+            store=store_snapshot,
+            pace=pace,
+            alarm=partial(parts.alarms.set, "snapshot"),
+            on_fault=on_fault,
+        )
+        self.alarms = parts.alarms
+        self._feeds = Projections(parts.engine, parts.history)
+        self.directory = self._feeds.directory
+        self._ledger = Ledger()
+        self._ledger.load(parts.engine)
+        self.applied_index = parts.engine.applied_index
+        self._last_seq = parts.engine.next_event_seq - 1
+        self.events_digest = parts.engine.events_digest()
+        self._log = parts.log
+        self.leadership = Leadership(parts.log, identity.endpoint_of)
+        self._sessions = SessionEnds()
+        self._loop = asyncio.get_running_loop()
+        self._late = LateFold(self._fold, on_fault)
+        self._rates = MemberRates(parts.member_rate, self.directory)
+        self._queries = ThreadPoolExecutor(2, "query")
+        self._clock = parts.clock
+        self._sequencer = sequencer = Sequencer(
+            next_index=parts.engine.applied_index + 1,
+            last_ts_ns=parts.engine.now_ns,
+            epoch=parts.log.view.epoch,
+            bounds=parts.bounds,
+        )
+        self._committer = Committer(
+            sequencer=sequencer,
+            log=parts.log,
+            engine=parts.engine,
+            clock=parts.clock,
+            to=Handover(self._hand_over, self._abandon, self._follow, on_fault),
+            first_of_epoch=self._first_of_epoch,
+        )
+
+    @property
+    def epoch(self) -> int:
+        """Current leadership."""
+        return self._log.view.epoch
+
+    def epoch_of(self, log_index: int) -> int:
+        """Leadership that answered the command of an entry."""
+        return self.leadership.epoch_of(log_index)
+
+    @property
+    def role(self) -> str:
+        """primary, standby, dr, joining, fenced or stopped."""
+        return self._log.view.role
+
+    @property
+    def age_ns(self) -> int:
+        """How long ago what is applied here was known to be the newest, nanoseconds."""
+        return self._log.age_ns
+
+    @property
+    def stands_still_until_ns(self) -> int:
+        """Unix time at which the market's time stands; 0 while it runs.
+
+        It does where this node leads and its clock is behind by more than a correction.
+        """
+        last_ns = self._sequencer.last_ts_ns
+        is_behind = last_ns - self._clock.now_ns() > CLOCK_CORRECTION_NS
+        return last_ns if is_behind and self.leadership.view.role == PRIMARY else 0
+
+    @property
+    def last_seq(self) -> int:
+        """Newest event sequence number delivered; the feeds have told all up to it."""
+        self._late.settle()
+        return self._last_seq
+
+    @property
+    def first_seq(self) -> int:
+        """Oldest event sequence number that streams can start at; 0 before the first event."""
+        return self._history.first_seq if self._last_seq else 0
+
+    @property
+    def ledger(self) -> Ledger:
+        """Balances by double entry."""
+        self._late.settle()
+        return self._ledger
+
+    @property
+    def feeds(self) -> Projections:
+        """All that is made from events to be seen, as of `last_seq`."""
+        self._late.settle()
+        return self._feeds
+
+    @property
+    def pending_commands(self) -> int:
+        """Commands admitted and not yet answered."""
+        return self._committer.pending_commands
+
+    def start(self) -> None:
+        """Begin to take commands."""
+        self._history.start()
+        self._committer.start()
+
+    async def stop(self) -> None:
+        """Take no more commands, answer those admitted, end the feeds, store what waits."""
+        await asyncio.to_thread(self._committer.stop)
+        await asyncio.sleep(0)  # what the committer handed over last is delivered now
+        self.feeds.close()
+        await self._snapshots.stop()
+        await self._history.stop()
+        self._queries.shutdown()
+
+    async def submit(self, body: bytes, count: int, *, owner: int = 0) -> Outcome:
+        """Put `count` command records into one entry and wait for what becomes of them.
+
+        Raises as `submit_to`. Shielded: a caller that goes away must not cancel what `deliver`
+        will complete.
+        """
+        future: asyncio.Future[Outcome] = self._loop.create_future()
+        self.submit_to(body, count, future.set_result, failure_of(future), owner=owner)
+        return await asyncio.shield(future)
+
+    def submit_to(
+        self,
+        body: bytes,
+        count: int,
+        done: Callable[[Outcome], None],
+        failed: Callable[[ExchangeError], None],
+        *,
+        owner: int = 0,
+    ) -> None:
+        """Put `count` command records into one entry; one of the two is told what became of them.
+
+        It is called once, on the event loop thread, unless this raises:
+
+        Raises:
+            ClientFault: more than fits one entry.
+            Overloaded: a bound is reached, the member sends too much, or an alarm forbids new
+                commands; nothing was admitted.
+            NotLeader: another node takes commands.
+            NotServing: the node is stopping, or does not hear from the others.
+        """
+        self.leadership.refuse_commands()
+        if self.alarms.text_of(DISK) and not _lowers_risk(body):
+            raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
+        # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
+        if not (self._history.is_behind and _lowers_risk(body)):
+            self._history.refuse_when_behind()
+        self._rates.take(owner, count, self._loop.time(), lambda: _lowers_risk(body))
+        self._committer.submit(Submission(body, count, done, failed, owner))
+
+    async def query(self, read: Callable[[Engine], T]) -> T:
+        """Run `read` on the engine between two entries, on a thread of its own."""
+        return await self._loop.run_in_executor(self._queries, self._committer.query, read)
+
+    def status(self) -> list[NodeStatus]:
+        """This node."""
+        return self._describe(self)
+
+    async def digest(self) -> DigestResult:
+        """Digests after the newest applied entry."""
+        return await self._snapshots.digest()
+
+    async def state(self) -> Captured:
+        """The state after the newest entry applied."""
+        return await self._snapshots.captured()
+
+    async def events_range(self, start_seq: int, end_seq: int) -> EventRange:
+        """What the event index holds of start_seq..end_seq."""
+        await self._settle()
+        start_seq = max(start_seq, self._history.first_seq)
+        found = await self._loop.run_in_executor(
+            self._queries, range_digest, self._history.read_from, start_seq, end_seq
+        )
+        newest = self._history.last_seq
+        oldest = self._history.first_seq if newest else 0
+        return EventRange(oldest, newest, *found)
+
+    async def create_snapshot(self) -> SnapshotResult:
+        """Take and store a snapshot; one at a time, whoever asks meanwhile gets the same."""
+        return await self._snapshots.create()
+
+    def refuse_reads(self) -> None:
+        """Raise NotServing when what could be read here may be overtaken without a sign."""
+        self.leadership.refuse_reads()
+
+    async def until_leased(self) -> None:
+        """Return once commands are taken here, or it is no use to wait for that."""
+        await self.leadership.until_leased()
+
+    async def leadership_lost(self) -> NotServing:
+        """Return, once this node does not lead any more, the error that ends its sessions."""
+        return await self.leadership.until_lost()
+
+    async def session_closed(self, session_id: int) -> NotServing:
+        """Return, once the exchange has closed a session, the error that ends its stream."""
+        return await self._sessions.until_closed(session_id)
+
+    def fail(self, error: BaseException) -> None:
+        """Stop the node (fail-stop)."""
+        self._on_fault(error)
+
+    # Committer thread.
+    def _hand_over(self, applied: Applied) -> None:
+        _ = applied.batch.overview  # here its bytes are in the cache, and the event loop goes on
+        self._loop.call_soon_threadsafe(self._deliver, applied)
+
+    def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:
+        if isinstance(error, NotLeader):
+            error = self.leadership.named(error)
+        self._loop.call_soon_threadsafe(fail_all, submissions, error)
+
+    def _follow(self, view: LogView) -> None:
+        self._loop.call_soon_threadsafe(lambda: self.leadership.follow(view, self.applied_index))
+
+    def _first_of_epoch(self, epoch: int) -> Submission:
+        body = encode_command(EpochStarted(epoch=epoch, node=self.node_name))
+        return Submission(body, 1, lambda _: self.leadership.opened(epoch), nothing)
+
+    def _deliver(self, applied: Applied) -> None:
+        try:
+            self.directory.on_batch(applied.batch)
+            self._sessions.on_batch(applied.batch)
+            self.applied_index = applied.batch.head.log_index
+            self._last_seq = applied.batch.head.last_seq
+            self.events_digest = applied.events_digest
+            for submission, first in applied.draft.submissions:
+                submission.done(Outcome(applied.batch, first, submission.command_count))
+            self._late.put(applied)
+        except BaseException as error:  # outermost: an answer that fails is a node that must stop
+            self._on_fault(error)
+
+    def _fold(self, applied: Applied) -> None:
+        self._feeds.on_batch(applied.batch)
+        if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
+            self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it
+        self._ledger.on_batch(applied.batch)
+        if self._history.is_behind:
+            self._loop.create_task(self._release_later(applied), name="release")
+        else:
+            self._committer.release(applied)
+        draft, ends_day = applied.draft, bool(applied.batch.kinds & _DAY_END.mask)
+        if self._pace.is_due_after(draft.command_count, len(draft.entry), ends_day=ends_day):
+            self._loop.create_task(
+                self._snapshots.create_when_due(may_hold=False), name="snapshot-due"
+            )
+        if applied.batch.kinds & _EMERGENCY.mask:  # R9.3
+            self._loop.create_task(
+                self._snapshots.create_when_due(may_hold=True), name="state-dump"
+            )
+
+    # The disk of the event index is slow: whoever fills it waits, a follower too.
+    async def _release_later(self, applied: Applied) -> None:
+        await self._history.settle()
+        self._committer.release(applied)
+
+    async def _settle(self) -> None:
+        self._late.settle()
+        await self._history.settle()
+
+
+def _lowers_risk(body: bytes) -> bool:
+    return command_kinds(body) <= LOWERS_RISK

@@ -1,0 +1,363 @@
+"""The market of one node, from recovery to its API: opened over a log, closed, opened again.
+
+Room: part of the composition root; what a single node and a node of a cluster have in common.
+
+    open:  engine = newest verified snapshot + the log after it, up to what is committed -> core
+           (committer thread) -> gRPC server; who is served, health says
+    close: the reverse; what was admitted is answered first
+
+A node of a cluster that takes over a snapshot of another node closes, and opens again from there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import logging
+import math
+import os
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from exchange import __version__
+from exchange.config.address import join_address, parse_address
+from exchange.config.node_config import NodeConfig, RetentionConfig
+from exchange.engine.capture import SnapshotBytes
+from exchange.engine.port import digest_of
+from exchange.errors import InvariantViolation
+from exchange.feeds.history import History
+from exchange.gateway.access.credentials import Credentials
+from exchange.gateway.cluster_ports import ClusterControl
+from exchange.gateway.ports import NodeStatus, SnapshotResult
+from exchange.gateway.server import GatewayServer
+from exchange.node.market.alarms import DISK, Alarms
+from exchange.node.market.core import Identity, MarketCore, Parts
+from exchange.node.market.engine_recovery import known_committed, recover_engine
+from exchange.node.market.pruner import Pruner
+from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
+from exchange.node.market.telemetry import CoreCollector, MetricsServer
+from exchange.sequencer.clock import FOLLOW_NS, BentClock, SystemClock
+from exchange.sequencer.ports import PRIMARY, ReplicatedLog
+from exchange.sequencer.recovery import RecoveryReport
+from exchange.sequencer.sequencer import Bounds
+from storage.data_directory import DataDirectory
+from storage.errors import DiskFaultError
+from storage.event_layout import EventBatchRecord
+
+log = logging.getLogger("lockstep.node")
+
+SNAPSHOT_PACE_BYTES_PER_S = 128 << 20
+"""Most of a snapshot that is written in a second: the log needs the disk too."""
+
+DISK_CHECK_PERIOD_S = 1.0
+LEASE_AWAITED_S = 0.05
+"""How often a leader without a lease looks for it, to show that it serves."""
+
+LEASE_HELD_S = 0.2
+"""How late, at most, health learns that a lease was given up before its time."""
+
+
+class Surroundings(NamedTuple):
+    """What is around the market of a node.
+
+    Attributes:
+        cluster: what operators steer; None for a node that runs alone.
+        endpoint_of: HOST:PORT of a node's API by its name.
+        describe: the status list of all nodes, from this node's own row.
+        snapshot_stored: called after a snapshot is durable; any thread.
+        on_fault: the node must stop; any thread.
+    """
+
+    cluster: ClusterControl | None
+    endpoint_of: Callable[[str], str]
+    describe: Callable[[NodeStatus], list[NodeStatus]]
+    snapshot_stored: Callable[[], None]
+    on_fault: Callable[[BaseException], None]
+
+
+class MarketHost:
+    """One market over an open data directory and a log. Event loop thread.
+
+    Args:
+        config: of the node, checked.
+        data: its open data directory.
+        replicated: its log.
+        around: see there.
+    """
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        data: DataDirectory,
+        replicated: ReplicatedLog,
+        around: Surroundings,
+    ) -> None:
+        self.config = config
+        self.recovery: RecoveryReport | None = None
+        self.alarms = Alarms()
+        self._data = data
+        self._log = replicated
+        self._around = around
+        self._started_at_ns = time.time_ns()
+        self._clock = clock_of(config)
+        self._core: MarketCore | None = None
+        self._pruner: Pruner | None = None
+        self._credentials: Credentials | None = None
+        self._server: GatewayServer | None = None
+        self._metrics: MetricsServer | None = None
+        self._tasks: list[asyncio.Task[None]] = []
+
+    @property
+    def core(self) -> MarketCore:
+        """The running market. Raises InvariantViolation while it is closed."""
+        if self._core is None:
+            raise InvariantViolation("NODE_NOT_STARTED")
+        return self._core
+
+    @property
+    def is_open(self) -> bool:
+        """Whether there is a running market."""
+        return self._core is not None
+
+    @property
+    def port(self) -> int:
+        """Port of the API; 0 while it is not served."""
+        return self._server.port if self._server else 0
+
+    async def open(self, *, until_leading: bool) -> None:
+        """Recover, then serve.
+
+        Args:
+            until_leading: the API is served only once this node leads.
+        """
+        data, name = self._data, self.config.node_name
+        if self.recovery is not None:
+            make_room()
+        history = History(data.events, EventBatchRecord, self._around.on_fault)
+        committed = max(self._log.committed_index, known_committed(data))
+        engine, report = await asyncio.to_thread(
+            recover_engine, self.config.engine, data, history, committed
+        )
+        self.recovery = report
+        limits = self.config.limits
+        bounds = Bounds(
+            entry_commands=limits.entry_commands,
+            entry_bytes=limits.entry_bytes,
+            pending_commands=limits.pending_commands,
+            pending_bytes=limits.pending_bytes,
+        )
+        self._core = core = MarketCore(
+            Identity(data.marker.cluster_id, name, self._around.endpoint_of),
+            Parts(
+                engine,
+                self._log,
+                self._clock,
+                history,
+                bounds,
+                self.alarms,
+                self.config.member_rate(),
+            ),
+            store_snapshot=self._store_snapshot,
+            on_fault=self._around.on_fault,
+            describe=self._describe,
+            pace=SnapshotPace(
+                self.config.snapshots.every_commands or usual_commands(engine.name),
+                report,
+                each_day=self.config.retention != RetentionConfig(),
+            ),
+        )
+        core.start()
+        self._pruner = Pruner(
+            self.config.retention,
+            data,
+            self._log,
+            history,
+            alarm=partial(self.alarms.set, "retention"),
+            on_fault=self._around.on_fault,
+        )
+        self._pruner.start()
+        if until_leading:
+            await core.leadership.until_open()
+        # Only now: a node whose disk is nearly full must still start, to be looked at.
+        self._check_disk()
+        self._take_in_ballast()
+        # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
+        self._credentials = self._credentials or Credentials(self.config)
+        self._server = GatewayServer(
+            core, self.config, cluster=self._around.cluster, credentials=self._credentials
+        )
+        await self._show()
+        self._server.look_at_files(self.alarms.set)
+        await self._server.start()
+        if self.config.metrics_listen:
+            address = parse_address("metrics_listen", self.config.metrics_listen)
+            self._metrics = MetricsServer(CoreCollector(core), *address)
+        loop = asyncio.get_running_loop()
+        self._tasks = [
+            loop.create_task(self._watch_disk(), name="disk"),
+            loop.create_task(self._watch_leadership(), name="leadership"),
+        ]
+
+    async def close(self) -> None:
+        """Stop serving, answer what was admitted. Safe after a failed `open`."""
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+        self._tasks = []
+        if self._metrics is not None:
+            self._metrics.stop()
+            self._metrics = None
+        if self._server is not None:
+            await self._server.stop()
+            self._server = None
+        if self._pruner is not None:
+            await self._pruner.stop()  # before the history ends, and the log's writer waits for us
+            self._pruner = None
+        if self._core is not None:
+            await self._core.stop()
+            self._core = None
+
+    # Snapshot thread.
+    def _store_snapshot(
+        self, log_index: int, next_seq: int, payload: SnapshotBytes
+    ) -> SnapshotResult:
+        info = self._data.snapshots.write(
+            log_index=log_index,
+            chain_digest=self._data.journal.chain_digest(log_index),
+            state_digest=digest_of(payload),
+            next_event_seq=next_seq,
+            payload=payload,
+            engine=self.core.engine_name,
+            pace_bytes_per_s=SNAPSHOT_PACE_BYTES_PER_S,
+        )
+        self._data.snapshots.delete_older_than_newest(self.config.snapshots.keep)
+        self._around.snapshot_stored()
+        return SnapshotResult(info.log_index, len(payload), info.state_digest)
+
+    def _describe(self, core: MarketCore) -> list[NodeStatus]:
+        host = self.config.listen_address()[0]
+        statistics = core.feeds.statistics
+        own = NodeStatus(
+            name=self.config.node_name,
+            role=core.role,
+            endpoint=join_address(host, self.port),
+            pid=os.getpid(),
+            healthy=not self.alarms.texts,
+            epoch=core.epoch,
+            durable_seq=self._log.last_index,
+            applied_seq=core.applied_index,
+            digest=core.events_digest.hex(),
+            lag_ms=core.age_ns / 1e6,
+            started_at_ns=self._started_at_ns,
+            trading_day=statistics.trading_day,
+            open_orders=statistics.open_orders,
+            pending_commands=core.pending_commands,
+            subscribers=core.feeds.subscriber_count,
+            disk_free_bytes=self._data.free_bytes(),
+            alarms=self.alarms.texts,
+            version=__version__,
+            engine=core.engine_name,
+            codec=self._server.codec_name if self._server else "",
+            durability="sync",
+            committed_seq=self._log.committed_index,
+            may_serve=core.leadership.may_trade,
+        )
+        return self._around.describe(own)
+
+    async def _watch_leadership(self) -> None:
+        leadership, shown, told = self.core.leadership, None, None
+        while True:
+            changed = leadership.changed
+            if leadership.view != told:
+                told = leadership.view
+                who = told.primary or "nobody that is known here"
+                log.info("role %s, epoch %d: %s leads", told.role, told.epoch, who)
+            found = leadership.answers_commands, leadership.may_read, leadership.may_tell
+            if found != shown:
+                await self._show()
+                shown = found
+            again_s = None
+            if leadership.view.role == PRIMARY and leadership.lease_s < math.inf:
+                again_s = min(leadership.lease_s, LEASE_HELD_S) or LEASE_AWAITED_S
+            try:
+                async with asyncio.timeout(again_s):
+                    await changed.wait()
+            except TimeoutError:
+                pass  # nobody tells of a lease that ran out
+
+    async def _show(self) -> None:
+        if self._server is not None:
+            leadership = self.core.leadership
+            await self._server.show(
+                trading=leadership.answers_commands, reading=leadership.may_read
+            )
+            if not leadership.may_tell:
+                self._server.end_streams()
+
+    async def _watch_disk(self) -> None:
+        while True:
+            await asyncio.sleep(DISK_CHECK_PERIOD_S)
+            try:
+                self._check_disk()
+                self._check_clock()
+                if self._server is not None:
+                    self._server.look_at_files(self.alarms.set)
+            except OSError as error:  # writes still succeed, into files that nobody finds again
+                self._around.on_fault(DiskFaultError(self._data.path, f"it is gone ({error})"))
+                raise
+
+    def _check_clock(self) -> None:
+        until_ns = self.core.stands_still_until_ns
+        text = ""
+        if step_s := int(self._clock.step_ns / 1e9):
+            text = (
+                f"this node's clock was set by {step_s:+} s: the market's time goes on as before, "
+                f"and follows after {FOLLOW_NS // 60 // 10**9} minutes. Set the clock right if it "
+                "is wrong; if the new time is right, a restart of the node takes it at once"
+            )
+        elif until_ns:
+            until = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(until_ns // 1_000_000_000))
+            text = (
+                f"the market's time stands still at {until}, until this node's clock, which is "
+                "behind, gets there: calls, halts and schedules end or begin by hand only, no "
+                "order expires, and members with order rates are refused once their burst is used "
+                "(`exctl limits set-member NAME --order-rate 0 --session-rate 0` lets one go on). "
+                "See which of the two is right, and set the clock if it is wrong"
+            )
+        self.alarms.set("clock", text)
+
+    def _take_in_ballast(self) -> None:
+        try:
+            self._data.take_in_ballast(self.config.limits.disk_reserve_bytes)
+        except OSError as error:  # a quota, say: it is missed only where the disk gets full
+            log.warning("no room is kept for a start on a full disk: %s", error)
+
+    def _check_disk(self) -> None:
+        reserve = self.config.limits.disk_reserve_bytes
+        text = ""
+        if self._data.free_bytes() < reserve:
+            way_on = "" if self._around.cluster is None else ": `exctl cluster transfer` to another"
+            text = (
+                f"{self._data.path}: free disk is below the reserve of {reserve >> 20} MiB "
+                "(limits.disk_reserve_bytes). While this node leads, only cancels, halts and kill "
+                f"switches are taken{way_on}. `exctl journal prune` makes room of old entries, and "
+                "[retention] keeps it; log_map_bytes and index_map_bytes bound it too, if given"
+            )
+        self.alarms.set(DISK, text)
+
+
+def make_room() -> None:
+    """See a market that was closed out of memory, frozen or not: there may be no room for two."""
+    gc.unfreeze()
+    gc.collect()
+    gc.freeze()
+
+
+def clock_of(config: NodeConfig) -> SystemClock | BentClock:
+    """The clock that stamps this node's entries; bent only where a test asks for it."""
+    path = config.chaos.clock_offset_file
+    return BentClock(Path(path)) if path else SystemClock()

@@ -1,0 +1,151 @@
+"""Keeps the log of a running node within its limits: old entries go to the archive, then away.
+
+Room: when, how fast, and what an operator is told. Which entries may go is
+`exchange.node.data.retention`'s,
+how they get into the archive `storage.archive`'s. Event loop thread, and one thread of its own.
+
+The market goes on meanwhile: the archive is written by another process, and entries are deleted
+few at a time, with a pause after each, because new ones wait for that (storage/README.md).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Any, Final, ParamSpec, TypeVar
+
+from exchange.config.node_config import RetentionConfig
+from exchange.feeds.history import History
+from exchange.node.data.retention import first_kept
+from exchange.sequencer.ports import ReplicatedLog
+from storage.archive import ArchiveChild, ArchiveError
+from storage.data_directory import DataDirectory
+from storage.errors import CorruptionError
+
+log = logging.getLogger("lockstep.node")
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+CHECK_PERIOD_S = 60.0
+"""How often it looks whether something may go."""
+
+DELETE_ENTRIES = 256
+"""Entries deleted in one transaction."""
+
+PAUSES = 19
+"""After each transaction it rests so many times as long as that took: whatever the disk, a new
+entry finds it at work once in twenty times."""
+
+
+FORGET_PAUSES = 9
+"""The same for events, which no commit waits for; with 19 a node under full load grew."""
+
+
+FOLLOWER_BEHIND: Final = (
+    "the log cannot be kept within [retention]: a follower that is linked still has to be sent "
+    "entry {}. Its link or its disk is too slow; stopped for two minutes, it comes back by a "
+    "snapshot"
+)
+
+
+class Pruner:
+    """Prunes the log of one node, from `start` to `stop`.
+
+    Args:
+        limits: beyond which entries go.
+        data: of the node.
+        replicated: its log, by which alone entries are deleted.
+        history: its events, which go with their entries.
+        alarm: is told why the log cannot be kept within its limits; "" = it can.
+        on_fault: the node must stop.
+    """
+
+    def __init__(
+        self,
+        limits: RetentionConfig,
+        data: DataDirectory,
+        replicated: ReplicatedLog,
+        history: History[Any],
+        *,
+        alarm: Callable[[str], None],
+        on_fault: Callable[[BaseException], None],
+    ) -> None:
+        self._limits = limits
+        self._data = data
+        self._log = replicated
+        self._history = history
+        self._alarm = alarm
+        self._on_fault = on_fault
+        self._archive = ArchiveChild(data.path)
+        self._worker = ThreadPoolExecutor(1, "pruner")
+        self._task: asyncio.Task[None] | None = None
+        self._held_at = 0  # where the log began when it was to be pruned and did not let go
+
+    def start(self) -> None:
+        """Look now, and from now on."""
+        if self._limits != RetentionConfig():
+            self._task = asyncio.get_running_loop().create_task(self._run(), name="pruner")
+
+    async def stop(self) -> None:
+        """End; what is deleted just now is finished, a segment that is being written is not."""
+        if self._task is not None:
+            self._task.cancel()
+            self._archive.stop()
+            with contextlib.suppress(asyncio.CancelledError):
+                await self._task
+            self._task = None
+        await asyncio.to_thread(self._worker.shutdown)
+
+    async def _run(self) -> None:
+        while True:
+            held_before = self._held_at
+            try:
+                await self.prune()
+            except (ArchiveError, CorruptionError) as error:
+                log.warning("the log keeps its old entries: %s", error)
+                self._alarm(f"the log cannot be kept within [retention]: {error}")
+            except Exception as error:  # outermost: of this task; a failed write stops the node
+                self._on_fault(error)
+                return
+            else:
+                is_held = 0 < self._held_at == held_before  # since the last look: not for a moment
+                self._alarm(FOLLOWER_BEHIND.format(self._held_at) if is_held else "")
+            await asyncio.sleep(CHECK_PERIOD_S)
+
+    async def prune(self) -> None:
+        """Remove what is beyond the limits and may go."""
+        self._held_at = 0
+        kept = await self._do(first_kept, self._data, self._limits)
+        while self._log.first_index < kept:
+            stop = await self._do(self._archive.write, kept)
+            while await _rested(await self._do(self._delete_some, stop), PAUSES):
+                pass
+            if self._log.first_index < stop:
+                self._held_at = self._log.first_index
+                break  # the log wants to keep the rest for now
+            log.info("entries before %d are in %s", stop, self._data.archive_path)
+        seq = await self._history.first_seq_from(self._log.first_index)
+        while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
+            pass
+
+    # How long the log was busy with it, seconds; 0 when nothing more can go.
+    def _delete_some(self, stop: int) -> float:
+        first, began = self._log.first_index, time.monotonic()
+        self._log.delete_prefix(min(first + DELETE_ENTRIES, stop))
+        return time.monotonic() - began if self._log.first_index > first else 0.0
+
+    async def _do(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+        call = partial(work, *args, **kwargs)
+        return await asyncio.get_running_loop().run_in_executor(self._worker, call)
+
+
+# Whether there was something to do, which took so many seconds; after a rest of some times that.
+async def _rested(took: float, pauses: int) -> bool:
+    await asyncio.sleep(took * pauses)
+    return took > 0

@@ -1,0 +1,1 @@
+"""Process concerns: fail-stop and allocator settings."""

@@ -1,0 +1,1 @@
+"""Services: clients of the public API that run outside the node's process."""

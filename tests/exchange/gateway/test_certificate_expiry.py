@@ -1,0 +1,55 @@
+"""The certificates of the public API tell when they end, and say so in time."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import pytest
+
+from cli.security import pki
+from exchange.config.node_config import TlsConfig
+from exchange.errors import OperatorFault
+from exchange.gateway.access.certificate_expiry import (
+    EXPIRY_ALARM_S,
+    CertificateEnds,
+    certificate_ends,
+)
+
+NOW_S = 1_800_000_000.0  # 2027-01-15
+DAY_S = 86_400
+
+
+@pytest.mark.parametrize(
+    ("ends", "told"),
+    [
+        (CertificateEnds(), ""),
+        (CertificateEnds(NOW_S + EXPIRY_ALARM_S + 1, NOW_S + EXPIRY_ALARM_S + 1), ""),
+        (CertificateEnds(NOW_S + EXPIRY_ALARM_S), "ends on 2027-02-14"),
+        (CertificateEnds(0.0), "is not valid"),
+        (CertificateEnds(client_ca_s=NOW_S + DAY_S), "client_ca_file) ends on 2027-01-16"),
+    ],
+)
+def test_the_end_is_told_a_month_before(ends: CertificateEnds, told: str) -> None:
+    assert told in ends.alarm(NOW_S)
+    assert bool(ends.alarm(NOW_S)) == bool(told)
+
+
+def test_the_ends_are_read_from_the_files(tmp_path: Path) -> None:
+    pki.init(tmp_path / "pki", ["n1"], days=3)
+    folder = tmp_path / "pki"
+    files = TlsConfig(str(folder / "n1.pem"), str(folder / "n1.key"), str(folder / "ca.pem"))
+
+    ends = certificate_ends(files)
+
+    for end_s in ends:
+        assert 2 * DAY_S < end_s - time.time() <= 4 * DAY_S
+    assert certificate_ends(TlsConfig()) == CertificateEnds()
+
+
+def test_a_key_of_another_certificate_is_refused_by_name(tmp_path: Path) -> None:
+    pki.init(tmp_path / "pki", ["n1", "n2"])
+    folder = tmp_path / "pki"
+
+    with pytest.raises(OperatorFault, match=r"KEY_VALUES_MISMATCH; the files are .*n1.pem"):
+        certificate_ends(TlsConfig(str(folder / "n1.pem"), str(folder / "n2.key")))
