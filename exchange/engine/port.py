@@ -146,6 +146,10 @@ class Engine(Protocol):
         """Number of the current trading day, from 1."""
 
     @property
+    def rules_version(self) -> int:
+        """The rules version under which the next command is applied."""
+
+    @property
     def open_order_count(self) -> int:
         """How many orders are open, as `orders(0, 0, ..., live=True)` would list them."""
 

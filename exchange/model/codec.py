@@ -50,6 +50,7 @@ from exchange.model.enums import is_number_of
 from exchange.model.event import Event
 from exchange.model.layout import CodecError
 from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS, RECORD_VERSION
+from exchange.model.rules_version import NEWEST_RULES, rules_needed
 
 ENTRY_FORMAT = 1
 BATCH_FORMAT = 1
@@ -140,9 +141,9 @@ def decode_command_record(record: bytes) -> CommandRecord:
     return CommandRecord(kind, version, session_id, record[start:end])
 
 
-def decode_command(record: CommandRecord) -> Command:
+def decode_command(record: CommandRecord, rules_version: int = NEWEST_RULES) -> Command:
     """The command of a record. Raises CodecError for an unknown kind, version or content."""
-    layout = COMMANDS.get(record.kind)
+    layout = COMMANDS.get(record.kind) if rules_needed(record.kind) <= rules_version else None
     if layout is None or record.version != RECORD_VERSION:
         raise CodecError(f"unknown command kind {record.kind} version {record.version}")
     command: Command = layout.decode(record.content)

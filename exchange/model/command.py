@@ -19,6 +19,7 @@ from exchange.model.corporate_action import SplitInstrument
 from exchange.model.dark import SetDarkRules
 from exchange.model.instrument import ALL_FIELDS, Instrument
 from exchange.model.risk_command import RiskCommand
+from exchange.model.rules_version import ActivateRules
 from exchange.model.terms import ChangedTerms, OrderTerms
 
 
@@ -72,6 +73,8 @@ class CommandKind(IntEnum):
     EMERGENCY_CLOSE = 70
 
     SET_DARK_RULES = 80
+
+    ACTIVATE_RULES = 90
 
 
 LOWERS_RISK = frozenset(
@@ -366,6 +369,7 @@ Command = (
     | SetPhase
     | EpochStarted
     | RecordMembership
+    | ActivateRules
     | SetTradingRules
     | SetSchedule
     | SetDayEnds

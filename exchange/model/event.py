@@ -32,6 +32,7 @@ from exchange.model.dark import DarkEvent
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
 from exchange.model.risk_event import RiskEvent
+from exchange.model.rules_version import RulesActivated
 from exchange.model.terms import OrderTerms
 
 
@@ -95,6 +96,8 @@ class EventKind(IntEnum):
     DARK_RULES_CHANGED = 70
     DARK_INDICATION = 71
     DARK_CROSSED = 72
+
+    RULES_ACTIVATED = 90
 
 
 class Accepted(msgspec.Struct, frozen=True, gc=False):
@@ -375,6 +378,7 @@ Event = (
     | EpochChanged
     | MembershipRecorded
     | CommandIgnored
+    | RulesActivated
     | InstrumentSplit
     | Indicative
     | AuctionExtended

@@ -21,6 +21,7 @@ from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.layout import Layout
 from exchange.model.order_record import ORDER_STATE as ORDER_STATE  # noqa: PLC0414 - a table here
 from exchange.model.risk_records import RISK_COMMANDS, RISK_EVENTS
+from exchange.model.rules_version import ActivateRules, RulesActivated
 from exchange.model.terms import ChangedTerms, OrderTerms
 from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules
 
@@ -121,6 +122,7 @@ COMMANDS: dict[int, Layout[Any]] = {
     C.SET_PHASE: Layout(c.SetPhase, "instrument_id u32, phase u8, request_id id, operator name"),
     C.EPOCH_STARTED: Layout(c.EpochStarted, "epoch u64, node name"),
     C.RECORD_MEMBERSHIP: Layout(c.RecordMembership, _MEMBERSHIP),
+    C.ACTIVATE_RULES: Layout(ActivateRules, "version u32, request_id id, operator name"),
     C.SET_TRADING_RULES: Layout(
         ac.SetTradingRules, "rules record, request_id id, operator name", TRADING_RULES
     ),
@@ -231,6 +233,7 @@ EVENTS: dict[int, Layout[Any]] = {
         "former_last_price i64, last_price i64, position_count u64, operator name, reason text",
     ),
     E.MEMBERSHIP_RECORDED: Layout(e.MembershipRecorded, _MEMBERSHIP),
+    E.RULES_ACTIVATED: Layout(RulesActivated, "version u32, previous u32"),
     E.COMMAND_IGNORED: Layout(e.CommandIgnored, "kind u8, detail text"),
     E.INDICATIVE: Layout(ae.Indicative, _UNCROSS),
     E.AUCTION_EXTENDED: Layout(ae.AuctionExtended, "instrument_id u32, price i64, until_ts_ns u64"),

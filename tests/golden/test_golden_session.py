@@ -121,14 +121,14 @@ def test_the_recorded_snapshot_and_the_log_after_it_give_the_recorded_end(
     assert checkpoint(engine) == expected.checkpoints[-1]
 
 
-def test_the_session_holds_every_kind_of_command(session: Recorded) -> None:
+def test_the_session_holds_every_kind_of_command_of_rules_8(session: Recorded) -> None:
     _, entries, expected = session
     kinds = [record.kind for entry in entries for record in command_records(entry)]
-    assert set(kinds) == set(CommandKind) | {IGNORED_KIND}
+    assert set(kinds) == {k for k in CommandKind if k < CommandKind.ACTIVATE_RULES} | {IGNORED_KIND}
     assert len(kinds) == expected.commands > 300
 
 
-def test_the_session_brings_about_every_kind_of_event(session: Recorded) -> None:
+def test_the_session_brings_about_every_kind_of_event_of_rules_8(session: Recorded) -> None:
     _, entries, _ = session
     engine = build_engine(BUILT_ENGINES[0])
     kinds = {
@@ -136,7 +136,7 @@ def test_the_session_brings_about_every_kind_of_event(session: Recorded) -> None
         for entry in entries
         for record in decode_batch(engine.apply(entry))[1]
     }
-    assert {EventKind(kind) for kind in EVENTS} == kinds
+    assert {EventKind(kind) for kind in EVENTS if kind < EventKind.RULES_ACTIVATED} == kinds
 
 
 @pytest.mark.parametrize(

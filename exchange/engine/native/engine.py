@@ -104,6 +104,11 @@ class NativeEngine:
         return self._core.counters()[3]
 
     @property
+    def rules_version(self) -> int:
+        """The rules version under which the next command is applied."""
+        return self._core.counters()[5]
+
+    @property
     def open_order_count(self) -> int:
         """How many orders are open."""
         return self._core.counters()[4]

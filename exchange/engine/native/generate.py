@@ -18,6 +18,7 @@ from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
 from exchange.model.records import COMMANDS, EVENTS
+from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, rules_needed
 
 _TYPES = {
     "u8": "uint8_t",
@@ -55,6 +56,11 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     CommandKind,
     EventKind,
 )
+_CONSTANTS = {
+    "kRules8": RULES_8,
+    "kRules9": RULES_9,
+    "kNewestRules": NEWEST_RULES,
+}
 _FREQUENT = frozenset({"NewOrder", "CancelOrder", "ReplaceOrder"})
 """Records whose reading stands in line."""
 _HEAD = """\
@@ -73,6 +79,7 @@ namespace lockstep {
 def generate() -> str:
     """The text of the header."""
     parts = [_HEAD]
+    parts.extend(f"inline constexpr uint32_t {name} = {n};" for name, n in _CONSTANTS.items())
     parts.append(f"inline constexpr uint64_t kLateNamesNs = {LATE_NAMES_NS}ull;")
     parts.append(f"inline constexpr uint64_t kLateRequestsNs = {LATE_REQUESTS_NS}ull;\n")
     parts.extend(_enum(kind) for kind in _ENUMS)
@@ -220,12 +227,15 @@ def _commands() -> str:
         "// `in` where it is no command.",
         "template <class Visit>",
         "[[gnu::always_inline]]",
-        "inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit) {",
+        "inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,",
+        "                         [[maybe_unused]] uint32_t rules_version = kNewestRules) {",
         "  if (version == 1) switch (kind) {",
     ]
     for kind, layout in sorted(COMMANDS.items()):
         name = layout.record.__name__
         lines.append(f"    case {kind}: {{")
+        if rules_needed(kind) > RULES_8:
+            lines.append(f"      if (rules_version < {rules_needed(kind)}) break;")
         lines.append(f"      {name} command;")
         lines.append(f'      if (!get(in, command) || !in.at_end("{name}")) return false;')
         lines.append("      visit(command);")

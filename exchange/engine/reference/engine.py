@@ -46,6 +46,7 @@ from exchange.engine.reference.accounts.bust import BUST_RULES
 from exchange.engine.reference.accounts.cash import CASH_RULES
 from exchange.engine.reference.accounts.split import SPLIT_RULES
 from exchange.engine.reference.auctions.calls import publish_indicative
+from exchange.engine.reference.control.activation import ACTIVATION_RULES, start_under
 from exchange.engine.reference.control.admin import AdminRule, carry_out, foresee
 from exchange.engine.reference.control.emergency import EMERGENCY_RULES
 from exchange.engine.reference.control.halts import HALT_RULES
@@ -102,6 +103,7 @@ from exchange.model.command import (
 from exchange.model.event import CommandIgnored
 from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
+from exchange.model.rules_version import RULES_8, ActivateRules
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 from exchange.model.units import TEXT_MAX
 
@@ -118,6 +120,7 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     RecordMembership: membership_recorded,
 }
 _ADMIN_RULES: dict[type, AdminRule] = {
+    **ACTIVATION_RULES,
     **REFDATA_RULES,
     **PHASE_RULES,
     **HALT_RULES,
@@ -166,6 +169,11 @@ class ReferenceEngine:
         return self._state.trading_day
 
     @property
+    def rules_version(self) -> int:
+        """The rules version under which the next command is applied."""
+        return self._state.rules_version
+
+    @property
     def open_order_count(self) -> int:
         """How many orders are open."""
         return len(self._state.open_orders.by_id)
@@ -189,6 +197,8 @@ class ReferenceEngine:
         begins_epoch = bool(records) and records[0].kind == CommandKind.EPOCH_STARTED
         if not begins_epoch:
             self._fire_timers(out)
+        elif head.log_index == 1:
+            state.rules_version = RULES_8
         for command_no, record in enumerate(records):
             out.command_no = command_no
             self._run(out, record)
@@ -217,7 +227,7 @@ class ReferenceEngine:
 
     def _run(self, out: Emitter, record: CommandRecord) -> None:
         try:
-            command = decode_command(record)
+            command = decode_command(record, self._state.rules_version)
         except CodecError as error:
             detail = str(error).encode()[:TEXT_MAX].decode(errors="ignore")
             out.emit(CommandIgnored(record.kind, detail))
@@ -227,6 +237,8 @@ class ReferenceEngine:
         course = _COURSES.get(kind)
         if course is not None:
             course(self._state, out, command, origin)
+        elif isinstance(command, ActivateRules) and not self._state.applied_index:
+            start_under(self._state, command)
         else:
             carry_out(self._state, out, command, origin, _ADMIN_RULES[kind], owner=OPERATORS)
 
@@ -258,7 +270,7 @@ class ReferenceEngine:
         """What would come of an operator's command now (`admin.py`); changes nothing."""
         try:
             head = decode_command_record(record)
-            command = decode_command(head)
+            command = decode_command(head, self._state.rules_version)
         except CodecError:
             return None
         rule = _ADMIN_RULES.get(type(command))

@@ -31,6 +31,7 @@ from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.rules_version import NEWEST_RULES
 from exchange.model.trading_rules import DayEnd
 from exchange.model.units import cash_scale
 
@@ -134,6 +135,7 @@ class State:
     """
 
     def __init__(self) -> None:
+        self.rules_version: int = NEWEST_RULES
         self.applied_index = 0
         self.next_event_seq = 1
         self.now_ns = 0

@@ -36,6 +36,7 @@ from exchange.model.command import LOWERS_RISK, EpochStarted
 from exchange.model.event import TradingDayChanged
 from exchange.model.event_scan import kinds_of
 from exchange.model.risk_event import EmergencyClosed
+from exchange.model.rules_version import NEWEST_RULES, ActivateRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.node.market.leadership import Leadership
@@ -335,8 +336,12 @@ class MarketCore:
         self._loop.call_soon_threadsafe(lambda: self.leadership.follow(view, self.applied_index))
 
     def _first_of_epoch(self, epoch: int) -> Submission:
-        body = encode_command(EpochStarted(epoch=epoch, node=self.node_name))
-        return Submission(body, 1, lambda _: self.leadership.opened(epoch), nothing)
+        records = [encode_command(EpochStarted(epoch=epoch, node=self.node_name))]
+        if self._log.last_index == 0:
+            records.append(encode_command(ActivateRules(NEWEST_RULES, "", "")))
+        return Submission(
+            b"".join(records), len(records), lambda _: self.leadership.opened(epoch), nothing
+        )
 
     def _deliver(self, applied: Applied) -> None:
         try:

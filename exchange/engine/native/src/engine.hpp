@@ -8,6 +8,7 @@
 #include "crc32c.hpp"
 #include "dark/dark_matching.hpp"
 #include "dark/dark_rules.hpp"
+#include "control/activation.hpp"
 #include "control/emergency.hpp"
 #include "risk/killswitch.hpp"
 #include "risk/limits.hpp"
@@ -57,6 +58,7 @@ class Engine {
     // What fell due while nobody led comes after the sessions that were lost (R9.2).
     bool begins_epoch = count && at[2] == CommandKind::EPOCH_STARTED_;
     if (!begins_epoch) fire_timers(out);
+    if (begins_epoch && index == 1) s.rules_version = kRules8;
     Lookahead ahead(s, at, entry + size);
     for (uint32_t no = 0; no < count; ++no) {
       uint16_t length;
@@ -90,7 +92,7 @@ class Engine {
     with_command(record[2], record[3], in, [&](const auto& command) {
       if constexpr (requires { command.operator_; })
         lockstep::foresee(*state_, rows, command, fingerprint);
-    });
+    }, state_->rules_version);
   }
   std::string_view snapshot() {
     SnapshotWriter(*state_, snapshot_).write();
@@ -215,7 +217,7 @@ class Engine {
         course(out, command, {kind, session_id, xxh3::value_of(hash)});
       }
     };
-    if (!with_command(kind, version, in, visit))
+    if (!with_command(kind, version, in, visit, state_->rules_version))
       out.emit(CommandIgnored{kind, std::string_view(in.error).substr(0, 200)});
   }
   // The part of a member's command that has its name.
@@ -255,6 +257,8 @@ class Engine {
       out.emit(MembershipRecorded{c.version, c.generation, c.epoch, c.primary, c.on_single_copy,
                                   c.in_sync, c.what});
     } else {
+      if constexpr (is_same_v<Command, ActivateRules>)
+        if (!s.head.applied_index) return start_under(s, c);
       carry_out(s, out, c, origin, 0, c.operator_);
     }
   }

@@ -156,11 +156,11 @@ PyObject* next_timer_ns(PyObject* object, PyObject*) {
 PyObject* counters(PyObject* object, PyObject*) {
   auto& state = reinterpret_cast<Object*>(object)->engine->state();
   auto& head = state.head;
-  return Py_BuildValue("(KKKIK)", static_cast<unsigned long long>(head.applied_index),
+  return Py_BuildValue("(KKKIKI)", static_cast<unsigned long long>(head.applied_index),
                        static_cast<unsigned long long>(head.next_event_seq),
                        static_cast<unsigned long long>(head.now_ns),
                        static_cast<unsigned int>(head.trading_day),
-                       static_cast<unsigned long long>(state.open_count));
+                       static_cast<unsigned long long>(state.open_count), state.rules_version);
 }
 
 PyObject* query(PyObject* object, PyObject* args) {
@@ -253,7 +253,7 @@ PyMethodDef methods[] = {
     {"digest", digest, METH_NOARGS, "xxh3_128 over the snapshot."},
     {"events_digest", events_digest, METH_NOARGS, "Running digest over all batches."},
     {"next_timer_ns", next_timer_ns, METH_NOARGS, "When the next timer falls due, or None."},
-    {"counters", counters, METH_NOARGS, "applied_index, next_event_seq, now_ns, trading_day, open."},
+    {"counters", counters, METH_NOARGS, "Index, next seq, time, day, open orders, rules version."},
     {"query", query, METH_VARARGS, "Rows of a view: each a u16 length and its bytes."},
     {"foresee", foresee, METH_O, "The row of what would come of an operator's command."},
     {"order_by_name", order_by_name, METH_VARARGS, "The row of the order that an id names."},

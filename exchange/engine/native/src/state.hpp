@@ -33,6 +33,7 @@ using Key = std::pair<uint32_t, std::string>;
 
 struct State {
   HeadRow head;  // counters, clock and position; `node` in `node`
+  uint32_t rules_version = kNewestRules;
   std::string node;
   uint8_t events_digest[16] = {};
   const uint8_t* entry = nullptr;  // that is being applied

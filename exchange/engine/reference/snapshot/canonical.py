@@ -6,7 +6,7 @@ sorted, every number has a fixed width, nothing depends on the order of a dict. 
 | part     | bytes | meaning                                                              |
 |----------|-------|----------------------------------------------------------------------|
 | magic    | 4     | b"LSNP"                                                              |
-| format   | 2     | SNAPSHOT_FORMAT                                                      |
+| format   | 2     | `SNAPSHOT_FORMATS`, by the rules version                             |
 | sections | ...   | those of `SECTIONS`, in that order                                   |
 | section  | 8 + n | u64 count of its records, then each as u16 length + bytes            |
 
@@ -20,23 +20,37 @@ from __future__ import annotations
 
 import struct
 
-from exchange.engine.reference.snapshot.sections import SECTIONS, index_open_orders
+from exchange.engine.reference.snapshot.sections import index_open_orders, sections_of
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.layout import CodecError
+from exchange.model.rules_version import RULES_8, RULES_9
 
 MAGIC = b"LSNP"
-SNAPSHOT_FORMAT = 2
+SNAPSHOT_FORMATS = {RULES_8: 2, RULES_9: 3}
+HEAD_SIZE = len(MAGIC) + 2
 
 _COUNT = struct.Struct("<Q")
 _LENGTH = struct.Struct("<H")
-_HEAD = MAGIC + SNAPSHOT_FORMAT.to_bytes(2, "little")
+
+
+def snapshot_head(rules_version: int) -> bytes:
+    """The first bytes of a snapshot under a rules version."""
+    return MAGIC + SNAPSHOT_FORMATS[rules_version].to_bytes(2, "little")
+
+
+def rules_of_snapshot(data: bytes) -> int:
+    """The rules version of a snapshot; CodecError if this build does not know its format."""
+    for rules_version in SNAPSHOT_FORMATS:
+        if data[:HEAD_SIZE] == snapshot_head(rules_version):
+            return rules_version
+    raise CodecError(f"not a snapshot of format {' or '.join(map(str, SNAPSHOT_FORMATS.values()))}")
 
 
 def encode_state(state: State) -> bytes:
     """The canonical bytes of a state."""
-    parts = [_HEAD]
-    for section in SECTIONS:
+    parts = [snapshot_head(state.rules_version)]
+    for section in sections_of(state.rules_version):
         encode = section.layout.encode
         records = [encode(row) for row in section.rows(state)]
         parts.append(_COUNT.pack(len(records)))
@@ -48,12 +62,11 @@ def encode_state(state: State) -> bytes:
 
 def decode_state(data: bytes) -> State:
     """The state whose canonical bytes these are; CodecError if they are not that."""
-    if data[: len(_HEAD)] != _HEAD:
-        raise CodecError(f"not a snapshot of format {SNAPSHOT_FORMAT}")
     state = State()
-    at = len(_HEAD)
+    state.rules_version = rules_of_snapshot(data)
+    at = HEAD_SIZE
     try:
-        for section in SECTIONS:
+        for section in sections_of(state.rules_version):
             (count,) = _COUNT.unpack_from(data, at)
             at += _COUNT.size
             for _ in range(count):

@@ -1,9 +1,4 @@
-"""A snapshot of the former format, in the bytes of this one.
-
-Room: what `exctl journal upgrade` needs to take over the state of older programs. It knows one
-format, the one before `canonical.SNAPSHOT_FORMAT`: whoever raises that writes this file anew, and
-what is older still goes through the program in between. Format 1 is that of engine versions 3 to 5;
-versions 6 to 8 have the one of today.
+"""Convert a snapshot of format 1 (rules versions 3 to 5) to format 2 (versions 6 to 8).
 
 | row                    | new field, the last of the fixed ones | which says                    |
 |------------------------|---------------------------------------|-------------------------------|
@@ -18,12 +13,13 @@ from __future__ import annotations
 import struct
 from typing import Any, Final
 
-from exchange.engine.reference.snapshot.canonical import MAGIC, SNAPSHOT_FORMAT
+from exchange.engine.reference.snapshot.canonical import MAGIC, snapshot_head
 from exchange.engine.reference.snapshot.rows import HEAD_ROW, REMEMBERED_REQUEST_ROW
-from exchange.engine.reference.snapshot.sections import SECTIONS
+from exchange.engine.reference.snapshot.sections import sections_of
 from exchange.engine.reference.snapshot.session_sections import SESSION_STATE_ROW
 from exchange.model.layout import CodecError, Layout
 from exchange.model.records import TRADING_RULES
+from exchange.model.rules_version import RULES_8
 
 FORMER_FORMAT: Final = 1
 
@@ -41,11 +37,11 @@ def in_this_format(snapshot: bytes) -> bytes:
     head = MAGIC + FORMER_FORMAT.to_bytes(2, "little")
     if snapshot[: len(head)] != head:
         return snapshot
-    parts = [MAGIC + SNAPSHOT_FORMAT.to_bytes(2, "little")]
+    parts = [snapshot_head(RULES_8)]
     at = len(head)
     try:
         new_fields = _new_fields(_now_ns(snapshot, at))
-        for section in SECTIONS:
+        for section in sections_of(RULES_8):
             end = _end_of_section(snapshot, at)
             if section.layout in new_fields:
                 parts += _grown(snapshot[at:end], *new_fields[section.layout])

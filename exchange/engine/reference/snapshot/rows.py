@@ -1,7 +1,7 @@
 """The tables of the snapshot: what one record of each section holds, and its bytes.
 
 Room: row classes and their layouts (`exchange.model.layout`). A change here is a change of
-`canonical.SNAPSHOT_FORMAT`.
+`SNAPSHOT_FORMATS`.
 """
 
 from __future__ import annotations

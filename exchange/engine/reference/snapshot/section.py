@@ -10,11 +10,16 @@ from typing import Any, NamedTuple
 
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
+from exchange.model.rules_version import RULES_8
 
 
 class Section(NamedTuple):
-    """One section; `rows` come sorted, `load` takes them in that order."""
+    """One section; `rows` come sorted, `load` takes them in that order.
+
+    Snapshots have it from rules version `since` on.
+    """
 
     layout: Layout[Any]
     rows: Callable[[State], Iterable[Any]]
     load: Callable[[State, Any], None]
+    since: int = RULES_8

@@ -264,3 +264,8 @@ SECTIONS: tuple[Section, ...] = (
     *RISK_SECTIONS,
     *DARK_SECTIONS,
 )
+
+
+def sections_of(rules_version: int) -> list[Section]:
+    """The sections that a snapshot has under a rules version."""
+    return [section for section in SECTIONS if section.since <= rules_version]

@@ -10,8 +10,8 @@ import struct
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from exchange.engine.reference.snapshot.canonical import MAGIC, SNAPSHOT_FORMAT
-from exchange.engine.reference.snapshot.sections import SECTIONS
+from exchange.engine.reference.snapshot.canonical import HEAD_SIZE, rules_of_snapshot
+from exchange.engine.reference.snapshot.sections import sections_of
 from exchange.model.layout import CodecError
 
 _COUNT = struct.Struct("<Q")
@@ -30,12 +30,9 @@ class SnapshotRow(NamedTuple):
 
 def snapshot_rows(data: bytes) -> Iterator[SnapshotRow]:
     """The rows in order. Raises CodecError where the bytes end or begin wrongly."""
-    head = MAGIC + SNAPSHOT_FORMAT.to_bytes(2, "little")
-    if data[: len(head)] != head:
-        raise CodecError(f"not a snapshot of format {SNAPSHOT_FORMAT}")
-    at = len(head)
+    at = HEAD_SIZE
     try:
-        for section_no, section in enumerate(SECTIONS):
+        for section_no, section in enumerate(sections_of(rules_of_snapshot(data))):
             (count,) = _COUNT.unpack_from(data, at)
             at += _COUNT.size
             for row_no in range(count):

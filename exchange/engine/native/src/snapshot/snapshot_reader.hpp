@@ -16,11 +16,16 @@ class SnapshotReader {
   SnapshotReader(const uint8_t* data, size_t size) : begin_(data), in_(data, data + size) {}
 
   std::unique_ptr<State> read() {
-    if (in_.left() < sizeof kSnapshotHead ||
-        std::memcmp(begin_, kSnapshotHead, sizeof kSnapshotHead) != 0)
-      throw BadSnapshot("not a snapshot of format 1");
-    in_.skip(sizeof kSnapshotHead);
+    uint16_t format = 0;
+    if (in_.left() >= sizeof kSnapshotMagic + sizeof format &&
+        std::memcmp(begin_, kSnapshotMagic, sizeof kSnapshotMagic) == 0) {
+      in_.skip(sizeof kSnapshotMagic);
+      format = in_.u16();
+    }
     state_ = std::make_unique<State>();
+    if (format == snapshot_format(kRules8)) state_->rules_version = kRules8;
+    if (format != snapshot_format(state_->rules_version))
+      throw BadSnapshot("not a snapshot of format 2 or 3");
     try {
       load();
     } catch (const std::exception& e) {

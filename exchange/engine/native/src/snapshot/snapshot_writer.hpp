@@ -14,7 +14,8 @@
 
 namespace lockstep {
 
-inline constexpr uint8_t kSnapshotHead[6] = {'L', 'S', 'N', 'P', 2, 0};
+inline constexpr uint8_t kSnapshotMagic[4] = {'L', 'S', 'N', 'P'};
+constexpr uint16_t snapshot_format(uint32_t rules) { return rules >= kRules9 ? 3 : 2; }
 
 inline DarkBookRow dark_row(const DarkBook& d) {
   return {d.rules, d.tried_price, d.cross_ns, d.held_ns, d.indicated[0], d.indicated[1], d.indicated[2]};
@@ -40,7 +41,9 @@ class SnapshotWriter {
   void write() {
     out_.clear();
     out_.room(64);
-    out_.raw(kSnapshotHead, sizeof kSnapshotHead);
+    out_.raw(kSnapshotMagic, sizeof kSnapshotMagic);
+    uint16_t format = snapshot_format(s_.rules_version);
+    out_.raw(&format, sizeof format);
     collect();
     head();
     listings();

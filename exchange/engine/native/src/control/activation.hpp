@@ -1,0 +1,26 @@
+// Activation of a newer rules version by an operator.
+#pragma once
+
+#include "control/admin.hpp"
+
+namespace lockstep {
+
+inline Verdict judge(State& s, const ActivateRules& c) {
+  if (c.version == s.rules_version) return refuse(R::NO_CHANGE_);
+  if (c.version < s.rules_version || c.version > kNewestRules)
+    return refuse(R::INVALID_FIELD_, "version");
+  return permit(c.version);
+}
+inline void convert_state(State& s, uint32_t version) {
+  s.rules_version = version;
+}
+inline void effect(State& s, Emitter& out, const ActivateRules& c) {
+  out.emit(RulesActivated{c.version, s.rules_version});
+  convert_state(s, c.version);
+}
+// Sets the version of a new market, which has no change to publish.
+inline void start_under(State& s, const ActivateRules& c) {
+  if (!judge(s, c).reason) convert_state(s, c.version);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,35 @@
+"""Activation of a newer rules version by an operator."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.state import State
+from exchange.model.reject import RejectReason
+from exchange.model.rules_version import NEWEST_RULES, ActivateRules, RulesActivated
+
+
+def _judge(state: State, command: ActivateRules) -> Verdict:
+    if command.version == state.rules_version:
+        return refuse(RejectReason.NO_CHANGE)
+    if not state.rules_version < command.version <= NEWEST_RULES:
+        return refuse(RejectReason.INVALID_FIELD, "version")
+    return Verdict(target_id=command.version)
+
+
+def _convert(state: State, version: int) -> None:
+    state.rules_version = version
+
+
+def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
+    out.emit(RulesActivated(command.version, state.rules_version))
+    _convert(state, command.version)
+
+
+def start_under(state: State, command: ActivateRules) -> None:
+    """Set the version of a new market, which has no change to publish."""
+    if not _judge(state, command).reason:
+        _convert(state, command.version)
+
+
+ACTIVATION_RULES: dict[type, AdminRule] = {ActivateRules: AdminRule(_judge, _activate)}

@@ -1,0 +1,43 @@
+"""Rules versions: which meaning the entries of a log have, and the command that changes it.
+
+Every difference between versions is a comparison with `RULES_9` (`kRules9` in C++), so searching
+for that name lists them all.
+
+A node's log opens with `EpochStarted` and runs under `RULES_8` until an `ActivateRules` record; a
+new market has that record in its first entry. Any other log (scenarios, the engine as a library)
+runs under `NEWEST_RULES` from the start.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+RULES_8: Final = 8
+"""The rules of release 0.1.0, the oldest that this build runs."""
+RULES_9: Final = 9
+NEWEST_RULES: Final = RULES_9
+
+FIRST_KIND_OF_RULES_9: Final = 91
+"""Command kinds from this number on are unknown under version 8."""
+
+
+class ActivateRules(msgspec.Struct, frozen=True, gc=False):
+    """Apply all later commands under `version`. In the first entry of a log it has no events."""
+
+    version: int
+    request_id: str
+    operator: str
+
+
+class RulesActivated(msgspec.Struct, frozen=True, gc=False):
+    """The market moved from rules version `previous` to `version`."""
+
+    version: int
+    previous: int
+
+
+def rules_needed(command_kind: int) -> int:
+    """The oldest rules version that knows a kind of command."""
+    return RULES_9 if command_kind >= FIRST_KIND_OF_RULES_9 else RULES_8
