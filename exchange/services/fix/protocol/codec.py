@@ -1,0 +1,222 @@
+"""FIX tag=value framing, parsing and encoding.
+
+Messages are held as Latin-1 text, so one character is one byte on the wire.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+import zlib
+from datetime import UTC, datetime
+from functools import lru_cache
+
+FIX44 = "FIX.4.4"
+FIXT11 = "FIXT.1.1"
+SOH = "\x01"
+MESSAGE_BYTES_MAX = 65_536
+CACHED_FIELDS_MAX = 64
+"""The work on a tag sequence is cached for messages of up to this many fields."""
+
+Field = tuple[int, object]
+
+_START = re.compile(r"8=FIX[^\x01=]{1,8}\x019=([0-9]{1,20})\x01")
+_START_BYTES_MAX = 40
+_TRAILER = re.compile(r"\x0110=([^\x01]{0,8})\x01")
+_TAG = re.compile(r"\x01(-?[0-9]{1,9})=")
+_CONTROL = re.compile(r"[\x00-\x1f\x7f]")
+_ADLER_BYTES_MAX = 256  # up to here, the low half of Adler-32 is the plain byte sum
+_SECRETS = frozenset({91, 96, 554, 925, 1402, 1404})
+_LENGTH_OF_DATA = {89: 93} | {
+    tag: tag - 1 for tag in (91, 96, 213, *range(349, 366, 2), 446, 619, 622, 1402, 1404)
+}
+
+
+class GarbledError(Exception):
+    """A message has a wrong length, checksum or syntax. The decoder has skipped it."""
+
+
+class TooLargeError(Exception):
+    """A message exceeds the size limit. The stream cannot be read further."""
+
+
+class Message(dict[int, str]):
+    """A received message by tag. For repeated tags use `group` or `every`.
+
+    Attributes:
+        raw: the whole frame.
+        tags: the tags in wire order.
+        texts: their values.
+    """
+
+    __slots__ = ("raw", "tags", "texts")
+    raw: str
+    tags: tuple[int, ...]
+    texts: list[str]
+
+    def every(self, tag: int) -> list[str]:
+        """All values of a tag."""
+        return [text for found, text in zip(self.tags, self.texts, strict=True) if found == tag]
+
+    def group(self, first: int, *others: int) -> list[dict[int, str]]:
+        """These fields of each entry of the repeating group whose entries start with `first`."""
+        entries: list[dict[int, str]] = []
+        for tag, text in zip(self.tags, self.texts, strict=True):
+            if tag == first:
+                entries.append({tag: text})
+            elif entries and tag in others:
+                entries[-1].setdefault(tag, text)
+        return entries
+
+    def redacted(self) -> str:
+        """The frame with passwords and authentication data hidden."""
+        if _SECRETS.isdisjoint(self.tags):
+            return self.raw
+        pairs = zip(self.tags, self.texts, strict=True)
+        return "".join(f"{tag}={'***' if tag in _SECRETS else text}\x01" for tag, text in pairs)
+
+
+class Decoder:
+    """Splits a byte stream into messages."""
+
+    def __init__(self, bytes_max: int = MESSAGE_BYTES_MAX) -> None:
+        self.bytes_max = bytes_max
+        self._buffer = ""
+        self._at = 0
+
+    def feed(self, data: bytes) -> None:
+        """Append received bytes."""
+        self._buffer = self._buffer[self._at :] + data.decode("latin-1")
+        self._at = 0
+
+    def next_message(self) -> Message | None:
+        """The next message, or None until more arrives. Raises GarbledError or TooLargeError."""
+        buffer = self._buffer
+        start = _START.search(buffer, self._at)
+        if start is None:
+            self._at = max(self._at, len(buffer) - _START_BYTES_MAX)
+            return None
+        self._at, body = start.span()
+        length = int(start[1])
+        if length > self.bytes_max:
+            raise TooLargeError(f"BodyLength (9) is {length}; the limit is {self.bytes_max}")
+        end = body + length
+        trailer = _TRAILER.search(buffer, end - 1)
+        if trailer is None:
+            if len(buffer) - body > self.bytes_max + _START_BYTES_MAX:
+                raise TooLargeError(f"no CheckSum (10) within {self.bytes_max} bytes")
+            return None
+        begin, self._at = self._at, trailer.end()
+        if trailer.start() != end - 1:
+            raise GarbledError(f"BodyLength (9) {length} does not end at CheckSum (10)")
+        if trailer[1] != (expected := _checksum(buffer[begin:end])):
+            raise GarbledError(f"CheckSum (10) is {trailer[1]!r}, expected {expected}")
+        if not buffer.startswith("35=", body):
+            raise GarbledError("MsgType (35) must be the third field")
+        return parse(buffer[begin : self._at])
+
+
+def parse(raw: str) -> Message:
+    """The fields of one frame. Raises GarbledError."""
+    parts = _TAG.split(SOH + raw[:-1])
+    texts = parts[2::2]
+    is_short = len(texts) == raw.count(SOH) <= CACHED_FIELDS_MAX
+    tags = _plain_tags(tuple(parts[1::2])) if is_short else None
+    if tags is None:
+        tags, texts = _scan(SOH + raw)
+    message = Message(zip(tags, texts))  # noqa: B905 - equal by construction, and strict is slow
+    message.raw, message.tags, message.texts = raw, tags, texts
+    return message
+
+
+@lru_cache(maxsize=1024)
+def _plain_tags(names: tuple[str, ...]) -> tuple[int, ...] | None:
+    tags = tuple(map(int, names))
+    return tags if _LENGTH_OF_DATA.keys().isdisjoint(tags) else None
+
+
+def _scan(raw: str) -> tuple[tuple[int, ...], list[str]]:
+    """Parse field by field, because data fields may contain the delimiter."""
+    tags: list[int] = []
+    texts: list[str] = []
+    at = 0
+    while at < len(raw) - 1:
+        found = _TAG.match(raw, at)
+        if found is None:
+            raise GarbledError(f"no tag number at byte {at}")
+        tag, start = int(found[1]), found.end()
+        if tags and _LENGTH_OF_DATA.get(tag) == tags[-1]:
+            length = whole_number(texts[-1])
+            if length is None or start + length >= len(raw) - 1:
+                raise GarbledError(f"tag {tags[-1]} is not the length of tag {tag}")
+            at = start + length
+        else:
+            at = raw.index(SOH, start)
+        tags.append(tag)
+        texts.append(raw[start:at])
+    return tuple(tags), texts
+
+
+def whole_number(text: str, digits_max: int = 18) -> int | None:
+    """The value of a non-negative integer field, or None if it is not one."""
+    return int(text) if text.isdecimal() and len(text) <= digits_max else None
+
+
+def clean(text: str) -> str:
+    """Text that cannot end its field: control characters become spaces."""
+    return text if text.isprintable() else _CONTROL.sub(" ", text)
+
+
+def fields(*pairs: Field) -> str:
+    """Encode fields. Those whose value is None or empty are left out."""
+    return "".join(
+        [f"{tag}={clean(str(value))}\x01" for tag, value in pairs if value not in {None, ""}]
+    )
+
+
+def frame(begin_string: str, content: str) -> str:
+    """Wrap encoded fields, MsgType first, in BeginString, BodyLength and CheckSum."""
+    text = f"8={begin_string}\x019={len(content)}\x01{content}"
+    return f"{text}10={_checksum(text)}\x01"
+
+
+def to_wire(text: str) -> bytes:
+    """The bytes of frames. Characters outside Latin-1 become question marks."""
+    return text.encode("latin-1", "replace")
+
+
+_THREE_DIGITS = [f"{number:03}" for number in range(1000)]
+
+
+def _checksum(text: str) -> str:
+    data = text.encode("latin-1", "replace")
+    total = zlib.adler32(data, 0) if len(data) <= _ADLER_BYTES_MAX else sum(data)
+    return _THREE_DIGITS[total & 255]
+
+
+def timestamp(seconds: float, nanos: int | None = None) -> str:
+    """A UTCTimestamp with milliseconds."""
+    millis = int(seconds % 1 * 1000) if nanos is None else nanos // 1_000_000
+    return _format_second(int(seconds)) + _THREE_DIGITS[millis]
+
+
+@lru_cache(maxsize=64)
+def _format_second(seconds: int) -> str:
+    return time.strftime("%Y%m%d-%H:%M:%S.", time.gmtime(seconds))
+
+
+_TIMESTAMP = re.compile(r"(\d{4})(\d\d)(\d\d)-(\d\d):(\d\d):([0-5]\d|60)(?:\.(\d{1,12}))?")
+
+
+@lru_cache(maxsize=64)
+def timestamp_ns(text: str) -> int | None:
+    """Nanoseconds since the Unix epoch of a UTCTimestamp, or None if it is not one."""
+    found = _TIMESTAMP.fullmatch(text)
+    if found is None:
+        return None
+    year, month, day, hour, minute, second = map(int, found.groups()[:6])
+    try:
+        start = datetime(year, month, day, hour, minute, tzinfo=UTC)
+    except ValueError:
+        return None
+    return (int(start.timestamp()) + second) * 10**9 + int((found[7] or "").ljust(9, "0")[:9])

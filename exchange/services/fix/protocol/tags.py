@@ -1,0 +1,95 @@
+"""Names of the FIX tags that the gateway reads or names in errors."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+
+
+class Tag(IntEnum):
+    """Tag numbers under their FIX names. Those from 5000 are user-defined."""
+
+    Account = 1
+    BeginSeqNo = 7
+    ClOrdID = 11
+    Currency = 15
+    EndSeqNo = 16
+    ExecInst = 18
+    HandlInst = 21
+    MsgSeqNum = 34
+    MsgType = 35
+    NewSeqNo = 36
+    OrderID = 37
+    OrderQty = 38
+    OrdType = 40
+    OrigClOrdID = 41
+    PossDupFlag = 43
+    Price = 44
+    RefSeqNum = 45
+    SenderCompID = 49
+    SendingTime = 52
+    Side = 54
+    Symbol = 55
+    TargetCompID = 56
+    TimeInForce = 59
+    TransactTime = 60
+    EncryptMethod = 98
+    StopPx = 99
+    ExDestination = 100
+    HeartBtInt = 108
+    MinQty = 110
+    MaxFloor = 111
+    TestReqID = 112
+    QuoteID = 117
+    OrigSendingTime = 122
+    ExpireTime = 126
+    BidPx = 132
+    OfferPx = 133
+    BidSize = 134
+    OfferSize = 135
+    CashOrderQty = 152
+    SecurityType = 167
+    EffectiveTime = 168
+    MaxShow = 210
+    PegOffsetValue = 211
+    MDReqID = 262
+    SubscriptionRequestType = 263
+    MarketDepth = 264
+    MDUpdateType = 265
+    QuoteCancelType = 298
+    SecurityReqID = 320
+    SecurityStatusReqID = 324
+    TradSesReqID = 335
+    DiscretionInst = 388
+    DiscretionOffsetValue = 389
+    ExpireDate = 432
+    OrderPercent = 516
+    OrderCapacity = 528
+    MassCancelRequestType = 530
+    SecurityListRequestType = 559
+    TradeRequestID = 568
+    TradeRequestType = 569
+    MassStatusReqID = 584
+    MassStatusReqType = 585
+    NextExpectedMsgSeqNum = 789
+    PegOffsetType = 836
+    TargetStrategy = 847
+    DisplayMethod = 1084
+    PegPriceType = 1094
+    TriggerType = 1100
+    DefaultApplVerID = 1137
+    DisplayQty = 1138
+    SelfMatchPreventionID = 2362
+    SelfMatchPreventionInstruction = 2964
+    CancelOnDisconnect = 8013
+    DropCopy = 9406
+    PostOnlyReprice = 20001
+    OcoClOrdID = 20002
+    ParentClOrdID = 20003
+
+
+NAMES = {tag.value: tag.name for tag in Tag}
+
+
+def named(tag: int) -> str:
+    """A tag as error messages show it, for example `Price (44)`."""
+    return f"{NAMES[tag]} ({tag})" if tag in NAMES else f"tag {tag}"
