@@ -13,6 +13,7 @@ from pathlib import Path
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
+from setuptools.command.build_py import build_py
 from setuptools.errors import CompileError
 
 sys.path.insert(0, str(Path(__file__).parent))
@@ -24,7 +25,8 @@ SHARED = Path("exchange/include")
 ENGINE = Path("exchange/engine/native/src")
 SCAN = Path("exchange/model/native/src")
 CODEC = Path("exchange/gateway/native/src")
-FLAGS = ["-std=c++20", "-O3", "-g0", "-fvisibility=hidden", "-Wall", "-Wextra"]
+OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
+FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wall", "-Wextra"]
 BY_MOVES = "unrolled_loop:1024:noalign,libcall:-1:noalign"
 TUNED = ["-mtune=znver3", f"-mmemset-strategy={BY_MOVES}", f"-mmemcpy-strategy={BY_MOVES}"]
 """For gcc on x86-64, every processor of which still runs it: small objects are cleared and copied
@@ -61,6 +63,16 @@ class BuildTuned(build_ext):
         super().build_extensions()
 
 
+class BuildWithProtos(build_py):
+    """Ships the API definition as exchange/api/proto, for generating clients."""
+
+    def run(self) -> None:
+        """Copy the packages, then proto/."""
+        super().run()
+        if not self.editable_mode:
+            self.copy_tree("proto", str(Path(self.build_lib, "exchange/api/proto")))
+
+
 def extension(name: str, *folders: Path) -> Extension:
     """The module of the first folder; it includes headers of all."""
     identity = sources_id(str(folder.relative_to("exchange")) for folder in folders)
@@ -81,7 +93,7 @@ def extension(name: str, *folders: Path) -> Extension:
 
 
 setup(
-    cmdclass={"build_ext": BuildTuned},
+    cmdclass={"build_ext": BuildTuned, "build_py": BuildWithProtos},
     ext_modules=[
         extension("exchange.engine.native._core", ENGINE, SHARED),
         extension("exchange.model.native._scan", SCAN, SHARED),

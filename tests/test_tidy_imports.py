@@ -14,7 +14,7 @@ import pytest
 
 from tests.tidy_source import PACKAGES, Source, parse, sources
 
-CORE = ("exchange.errors", "exchange.model", "exchange.engine")
+CORE = ("exchange.errors", "exchange.files", "exchange.model", "exchange.engine")
 ANYTHING = ("",)
 
 # room: the project's rooms that it may import besides itself
@@ -29,7 +29,8 @@ ROOMS: dict[str, tuple[str, ...]] = {
     "exchange.feeds": CORE,
     "exchange.feeds.history_range": CORE,
     "exchange.ledger": CORE,
-    "exchange.config": ("exchange.errors", "exchange.model"),
+    "exchange.files": ("exchange.errors", "exchange.model"),
+    "exchange.config": ("exchange.errors", "exchange.files", "exchange.model"),
     "exchange.gateway": (
         *CORE,
         "exchange",  # its version, for ClusterService

@@ -1,32 +1,13 @@
-"""Which exchange `exctl` talks to, and as whom.
+"""Resolve which exchange `exctl` connects to, and with which credentials.
 
-Room: settings from flags, environment, the configuration file and the local exchange, in this
-order: flag > `EXCTL_*` > context > default. A context that a flag names goes before `EXCTL_*`: who
-says `--context paper` means that exchange, whatever was exported for another one. Secrets never
-come from flags: a token is read from EXCTL_TOKEN or from a file.
-
-`~/.config/exctl/config.toml` (or $XDG_CONFIG_HOME/exctl/config.toml, or EXCTL_CONFIG):
-
-    current = "paper"                  # context that is taken when none is named; optional
-
-    [contexts.paper]
-    endpoints = "127.0.0.1:7001"
-    operator = "ann"                   # open mode only
-    member = "alice"                   # open mode only
-    token_file = "/home/ann/.exchange-token"
-    cacert = "ca.pem"
-    cert = "ann.pem"
-    key = "ann.key"
-    timeout = 5
-    output = "json"
-
-Default endpoint: of the exchange that `exchange up` runs in ./var/data, else 127.0.0.1:7001.
+Each setting comes from a flag, else `EXCTL_*`, else the current context, else its default. A
+context named by `--context` takes precedence over `EXCTL_*`. Tokens are never flags: they come from
+EXCTL_TOKEN or a file.
 """
 
 from __future__ import annotations
 
 import os
-import tomllib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -34,25 +15,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.framework.params import Seconds
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, read_endpoint
+from exchange.files.text import decode
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, Client, Tls
 
 TIMEOUT_S = 5.0
-KEYS = frozenset(
-    {
-        "endpoints",
-        "member",
-        "operator",
-        "token_file",
-        "cacert",
-        "cert",
-        "key",
-        "timeout",
-        "output",
-    }
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +36,7 @@ class Connection:
     operator: str | None
     token: str | None
     tls: Mapping[str, str]
+    units: str | None = None
 
     def client(
         self,
@@ -134,8 +105,10 @@ def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = No
     Raises:
         UsageError: the configuration file or a file that it names is wrong.
     """
+    from cli.framework.contexts import context_settings
+
     environment = {**(environment or {}), "token": os.environ.get("EXCTL_TOKEN")}
-    context = _context(flags.get("context") or environment.get("context"))
+    context = context_settings(flags.get("context") or environment.get("context"))
     named = flags.get("context") is not None
     sources = (flags, context, environment) if named else (flags, environment, context)
 
@@ -143,8 +116,8 @@ def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = No
         return next((one[name] for one in sources if one.get(name) is not None), default)
 
     try:
-        timeout_s = float(setting("timeout", TIMEOUT_S))
-    except (TypeError, ValueError):
+        timeout_s = Seconds().convert(setting("timeout", TIMEOUT_S), None, None)
+    except click.BadParameter:
         raise click.UsageError(f"timeout {setting('timeout')!r} is not a number") from None
     tls = {name: str(setting(name)) for name in ("cacert", "cert", "key") if setting(name)}
     if ("cert" in tls) != ("key" in tls):
@@ -152,11 +125,12 @@ def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = No
     return Connection(
         endpoints=str(setting("endpoints") or _local_endpoint()),
         timeout_s=timeout_s,
-        output=str(setting("output", "table")),
+        output=str(setting("output", "table")).lower(),
         member=setting("member"),
         operator=setting("operator"),
         token=_token(sources),
         tls=tls,
+        units=setting("units"),
     )
 
 
@@ -165,45 +139,9 @@ def _token(sources: Iterable[Mapping[str, Any]]) -> str | None:
         if source.get("token"):
             return str(source["token"])
         if source.get("token_file"):
-            found = _read(source["token_file"], "token_file").decode("utf-8", "replace").strip()
+            found = decode(_read(source["token_file"], "token_file")).strip()
             return found or None
     return None
-
-
-def config_path() -> Path:
-    """Where the configuration file is looked for."""
-    named = os.environ.get("EXCTL_CONFIG")
-    if named:
-        return Path(named)
-    home = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
-    return Path(home) / "exctl" / "config.toml"
-
-
-def _context(name: str | None) -> Mapping[str, Any]:
-    path = config_path()
-    try:
-        config = tomllib.loads(path.read_text("utf-8"))
-    except FileNotFoundError:
-        if name is None:
-            return {}
-        raise click.UsageError(f"there is no context {name!r}: {path} does not exist") from None
-    except (OSError, UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
-        raise click.UsageError(f"{path}: {error}") from error
-    name = name or config.get("current")
-    if name is None:
-        return {}
-    contexts = config.get("contexts", {})
-    found = contexts.get(name) if isinstance(contexts, dict) else None
-    if not isinstance(found, dict):
-        names = ", ".join(contexts) if isinstance(contexts, dict) else ""
-        raise click.UsageError(f"{path}: there is no context {name!r}; it has: {names or 'none'}")
-    unknown = found.keys() - KEYS
-    if unknown:
-        raise click.UsageError(f"{path}: context {name}: unknown keys {', '.join(sorted(unknown))}")
-    for key, value in found.items():
-        if key != "timeout" and not isinstance(value, str):
-            raise click.UsageError(f"{path}: context {name}: {key} = {value!r} must be a text")
-    return found
 
 
 def _local_endpoint() -> str:
@@ -219,7 +157,7 @@ def _read(path: str, what: str) -> bytes:
 
 
 def _read_pem(path: str, what: str) -> bytes:
-    content = _read(path, what)
+    content = decode(_read(path, what)).encode()
     if b"-----BEGIN " not in content:
         raise click.UsageError(f"{what} {path}: is not a PEM file")
     return content

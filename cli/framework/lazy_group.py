@@ -1,7 +1,6 @@
-"""A group whose commands are imported when they are used, so that `--help` answers at once.
+"""The root command group: lazy imports, and the input rules that every command shares.
 
-Room: finding commands by name. The summary of each stands in the table of the group, because asking
-the command for it would import everything it needs.
+Empty arguments are refused. Commands, options and choices match in any case and with `_` for `-`.
 """
 
 from __future__ import annotations
@@ -17,8 +16,12 @@ from typing import Any, NamedTuple
 import click
 
 from cli.framework import exit_codes
+from exchange.errors import OperatorFault
+from exchange.files.safe_text import printable
 
 WRITE_ERRORS = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE}
+MAY_BE_EMPTY = frozenset({"--operators"})
+"""Options for which an empty value is an empty list."""
 
 
 class Lazy(NamedTuple):
@@ -35,6 +38,24 @@ class LazyGroup(click.Group):
     def __init__(self, *args: Any, table: Mapping[str, Lazy], **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._table = table
+        self.context_settings["token_normalize_func"] = lambda word: word.lower().replace("_", "-")
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Refuse empty arguments: an unset shell variable must never mean "all"."""
+        for before, word in zip([ctx.info_name, *args], args, strict=False):
+            name, value = word.split("=", 1) if word[:2] == "--" and "=" in word else (before, word)
+            if not value.strip() and name not in MAY_BE_EMPTY and not ctx.resilient_parsing:
+                ctx.fail(f"the argument after {name!r} is empty; is a shell variable unset?")
+        return super().parse_args(ctx, [*args[1:], "--help"] if args[:1] == ["help"] else args)
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Suggest close names for a mistyped command."""
+        try:
+            return super().resolve_command(ctx, args)
+        except click.NoSuchCommand:
+            raise click.NoSuchCommand(args[0], possibilities=self._table, ctx=ctx) from None
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Names in the order of the table."""
@@ -63,6 +84,10 @@ class LazyGroup(click.Group):
         except (KeyboardInterrupt, click.Abort):
             click.echo(err=True)
             sys.exit(exit_codes.INTERRUPTED)
+        except OperatorFault as error:
+            for line in str(error).split("\n"):
+                click.echo(f"{ctx.info_name}: {printable(line)}", err=True)
+            sys.exit(exit_codes.USAGE)
         except OSError as error:
             if error.filename is not None:  # of a path that was given, with what the system says
                 click.echo(f"{ctx.info_name}: {error.filename}: {error.strerror}", err=True)
@@ -72,8 +97,8 @@ class LazyGroup(click.Group):
             _drop_output()
             if error.errno != errno.EPIPE:  # `| head` has read what it wanted
                 click.echo(
-                    f"{ctx.info_name}: the answer cannot be written: {error.strerror}; what was "
-                    "asked may have been done",
+                    f"{ctx.info_name}: the output cannot be written: {error.strerror}; "
+                    "the command may have taken effect",
                     err=True,
                 )
             sys.exit(exit_codes.NOT_WRITTEN)

@@ -1,9 +1,8 @@
-"""Answers on stdout: as a table for people, as JSON for programs.
+"""Results on stdout as a table, CSV, JSON or JSON Lines; messages on stderr.
 
-Room: the three forms. Their shape is a contract: JSON is proto-JSON of the API's messages with its
-field names (64-bit integers are strings); a list is an object with one list, `jsonl` its items one
-a line. Messages for people go to stderr, never here. Colour and boxes only on a terminal without
-NO_COLOR; rich is imported only then.
+JSON is the proto-JSON of the API's messages and is stable: a list is an object with one list, and
+`jsonl` has one item per line. CSV has the columns and displayed units of the table. Control
+characters in users' text are escaped.
 """
 
 from __future__ import annotations
@@ -17,11 +16,13 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 import click
 
+from exchange.files.safe_text import cell_text, csv_line, printable
+
 if TYPE_CHECKING:
     from exchange.client.messages import Message
 
-TABLE, JSON, JSONL = "table", "json", "jsonl"
-FORMATS = (TABLE, JSON, JSONL)
+TABLE, JSON, JSONL, CSV = "table", "json", "jsonl", "csv"
+FORMATS = (TABLE, JSON, JSONL, CSV)
 
 ROWS_AS_LINES = 5
 """So many rows that are too wide for the terminal are shown as lines `heading  cell`; more of them
@@ -57,8 +58,12 @@ class Output:
 
     @property
     def is_table(self) -> bool:
-        """Whether people read it."""
-        return self.form == TABLE
+        """Whether the output has columns in displayed units: a table or CSV."""
+        return self.form in {TABLE, CSV}
+
+    def note(self, line: str) -> None:
+        """A line beside a table; it goes to stderr if a program reads stdout."""
+        click.echo(printable(line), err=self.form != TABLE)
 
     def rows(self, name: str, rows: Sequence[Row], columns: Columns[Row]) -> None:
         """A list of messages; `name` is the key of the list in JSON."""
@@ -84,17 +89,21 @@ class Output:
 
     def record(self, message: Message | Mapping[str, Any], cells: Mapping[str, object]) -> None:
         """One thing: `message` as JSON, `cells` for people."""
-        if self.is_table:
+        if self.form == CSV:
+            self.table(list(cells), [list(cells.values())])
+        elif self.is_table:
             width = max(map(len, cells), default=0)
             for name, value in cells.items():
-                click.echo(f"{name:<{width}}  {_text(value)}")
+                click.echo(f"{printable(name):<{width}}  {_text(value)}")
         else:
             self._write(_plain(message))
 
     def item(self, message: Message | Mapping[str, Any], line: str) -> None:
         """One item of a stream: a line in any form."""
+        if self.form == CSV:
+            raise click.UsageError("this stream has no fixed columns for CSV; use -o jsonl")
         if self.is_table:
-            click.echo(line)
+            click.echo(printable(line))
         else:
             click.echo(json.dumps(_plain(message)))
         sys.stdout.flush()
@@ -102,6 +111,11 @@ class Output:
     def table(self, headings: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
         """A table for people; numbers stand to the right, None is an empty cell."""
         texts = [[_text(cell) for cell in row] for row in rows]
+        if self.form == CSV:
+            lines = texts if sys.stdout.isatty() else rows
+            click.echo("\n".join(map(csv_line, [headings, *lines])), color=True)
+            return
+        headings = [printable(heading) for heading in headings]
         kinds = [{type(row[i]) for row in rows} - {type(None)} for i in range(len(headings))]
         right = [bool(kind) and kind <= {int, float, Decimal} for kind in kinds]
         if is_fancy():
@@ -124,12 +138,12 @@ def is_fancy() -> bool:
 
 def warn(text: str) -> None:
     """A message for a person, on stderr."""
-    click.echo(f"exctl: {text}", err=True)
+    click.echo(f"exctl: {printable(text)}", err=True)
 
 
 def canceled_by(answer: Canceling) -> object:
     """The orders that a command canceled; a repeat is not told how many the first one did."""
-    return "done before (poss_dup)" if answer.poss_dup else answer.canceled_count
+    return "already done (poss_dup)" if answer.poss_dup else answer.canceled_count
 
 
 def enum_name(message: Message, field: str) -> str:
@@ -162,11 +176,7 @@ def _plain(value: Message | Mapping[str, Any]) -> Any:
 
 
 def _text(value: object) -> str:
-    if isinstance(value, Decimal):
-        return f"{value:f}"
-    if isinstance(value, bool):
-        return "yes" if value else "no"
-    return "" if value is None else str(value)
+    return printable(cell_text(value))
 
 
 # No cell is ever cut: a pid, an id or an endpoint is there to be copied.
@@ -175,15 +185,15 @@ def _rich_table(
 ) -> None:
     from rich import box
     from rich.console import Console
-    from rich.markup import escape
     from rich.measure import Measurement
     from rich.table import Table
+    from rich.text import Text
 
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False, show_edge=False, collapse_padding=True)
     for heading, to_right in zip(headings, right, strict=True):
-        table.add_column(heading, justify="right" if to_right else "left", no_wrap=True)
+        table.add_column(Text(heading), justify="right" if to_right else "left", no_wrap=True)
     for row in rows:
-        table.add_row(*map(escape, row))
+        table.add_row(*map(Text, row))
     console = Console()
     options = console.options.update(max_width=WIDTH_MAX)
     width = Measurement.get(console, options, table).maximum

@@ -34,7 +34,7 @@ class Moment(click.ParamType[int]):
 class Length(click.ParamType[int]):
     """A length of time, to nanoseconds."""
 
-    name = "length"
+    name = "duration"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         """Nanoseconds; a usage error that says why, for what is no length."""

@@ -1,7 +1,6 @@
-"""What every verb of `exctl` shares: global options in any place, a client, errors as exit codes.
+"""What every `exctl` command shares: global options, a client, and exit codes for errors.
 
-Room: the click command class, the decorator and `App`, which a verb gets as its first argument.
-Global options stand before or after the noun and verb; the later one counts.
+Global options may come before or after the command; the later one wins.
 """
 
 from __future__ import annotations
@@ -10,6 +9,7 @@ import asyncio
 import re
 import sys
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import cached_property, wraps
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
@@ -19,6 +19,9 @@ from click.core import ParameterSource
 from cli.framework import exit_codes
 from cli.framework.connection import Connection, resolve
 from cli.framework.output import FORMATS, Output, warn
+from cli.framework.params import Seconds
+from cli.framework.suggestions import name_hint
+from cli.framework.units import DISPLAY, RAW, Units
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, ClientError
@@ -42,6 +45,7 @@ class App:
 
     def __init__(self, ctx: click.Context) -> None:
         self._meta = ctx.meta
+        self._params = ctx.params
 
     @cached_property
     def connection(self) -> Connection:
@@ -53,6 +57,11 @@ class App:
         """Where answers go. Raises UsageError."""
         return Output(self.connection.output)
 
+    @property
+    def units(self) -> Units:
+        """How to read the options that depend on `--units`."""
+        return Units(self.connection.units)
+
     # One event loop for all calls of a command: grpc's own threads outlive a loop that was closed.
     @cached_property
     def _runner(self) -> asyncio.Runner:
@@ -62,10 +71,17 @@ class App:
 
     def run(self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None) -> R:
         """What `work` gives with a client; ends the command with its exit code on an error."""
+        from exchange.client import ClientError
 
         async def with_client() -> R:
             async with self.connection.client(member=member) as client:
-                return await work(client)
+                try:
+                    return await work(client)
+                except ClientError as error:
+                    typed = {**self._params, "caller": member or self.connection.member}
+                    if hint := await name_hint(self.connection, error.reason, typed):
+                        error.fault = replace(error.fault, message=hint)
+                    raise
 
         return self.drive(with_client)
 
@@ -88,13 +104,13 @@ def tell(error: ClientError) -> None:
     warn(f"{error.reason}: {error.message}")
     if error.reason == "NOT_AUTHENTICATED":
         warn(
-            "here that is --token-file or EXCTL_TOKEN, or --cert and --key; where auth.mode is "
-            "open --member or --operator"
+            "pass --token-file or EXCTL_TOKEN, or --cert and --key; "
+            "in open mode, --member or --operator"
         )
     if error.reason == "SCHEDULE_IN_THE_PAST":  # by this machine's clock it was to come
         warn(
-            "by the exchange's time, that is: this machine's clock is behind it, or the market's "
-            "time stands still (`exctl status` says so). Name a later moment"
+            "it is in the past by the exchange's clock: this machine's clock is behind, or market "
+            "time is frozen (see `exctl status`). Give a later time"
         )
 
 
@@ -118,15 +134,24 @@ def global_options(*, with_env: bool) -> list[click.Option]:
         return click.Option(names, expose_value=False, callback=_keep, show_envvar=with_env, **rest)
 
     return [
-        option("--endpoints", env="ENDPOINTS", metavar="HOST:PORT,...", help="Nodes to talk to."),
-        option("--context", env="CONTEXT", metavar="NAME", help="Context of config.toml."),
-        option("-o", "--output", env="OUTPUT", type=click.Choice(FORMATS), help="Form of answers."),
+        option(
+            "--endpoints", env="ENDPOINTS", metavar="HOST:PORT,...", help="Nodes to connect to."
+        ),
+        option("--context", env="CONTEXT", metavar="NAME", help="Saved connection to use."),
+        option("-o", "--output", env="OUTPUT", type=click.Choice(FORMATS), help="Output format."),
+        option(
+            "--units",
+            env="UNITS",
+            type=click.Choice([DISPLAY, RAW]),
+            help="display: every number is in shares, coins and currency, as in `order submit`. "
+            "raw: values marked [units] count smallest units. If unset, such a value is raw "
+            "unless it has a decimal point.",
+        ),
         option(
             "--timeout",
             env="TIMEOUT",
-            type=click.FloatRange(0, min_open=True),
-            metavar="S",
-            help="Seconds for a call with its repetitions.",
+            type=Seconds(0, min_open=True),
+            help="Timeout, including retries: 5, 5s or 500ms.",
         ),
         option(
             "--token-file",
@@ -138,8 +163,8 @@ def global_options(*, with_env: bool) -> list[click.Option]:
         option(
             "--cacert", env="CACERT", metavar="PEM", help="Certificates to trust; turns TLS on."
         ),
-        option("--cert", env="CERT", metavar="PEM", help="Certificate of this client."),
-        option("--key", env="KEY", metavar="PEM", help="Key of this client."),
+        option("--cert", env="CERT", metavar="PEM", help="Client certificate."),
+        option("--key", env="KEY", metavar="PEM", help="Client private key."),
     ]
 
 
@@ -195,12 +220,12 @@ member_option = click.option(
     envvar="EXCTL_MEMBER",
     show_envvar=True,
     metavar="NAME",
-    help="Whose orders: the caller in open mode, whom to look at for an operator.",
+    help="Member to act as (open mode), or to inspect (operators).",
 )
 reason_option = click.option(
-    "--reason", required=True, metavar="TEXT", help="Why; goes into the log."
+    "--reason", required=True, metavar="TEXT", help="Reason, recorded in the log."
 )
-yes_option = click.option("--yes", is_flag=True, help="Do not ask.")
+yes_option = click.option("--yes", is_flag=True, help="Confirm without asking.")
 request_id_option = click.option(
-    "--request-id", metavar="ID", help="Idempotency key, to repeat the command safely."
+    "--request-id", metavar="ID", help="Idempotency key, which makes a retry safe."
 )

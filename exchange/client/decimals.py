@@ -26,7 +26,7 @@ def price_units(price: Number) -> int:
         TypeError: it is a float, bool or something else.
         ValueError: it is no number, has more than 9 decimals or does not fit int64.
     """
-    return _units(price, PRICE_DECIMALS, "price")
+    return scaled(price, PRICE_DECIMALS, "price")
 
 
 def quantity_units(quantity: Number, qty_decimals: int) -> int:
@@ -35,7 +35,7 @@ def quantity_units(quantity: Number, qty_decimals: int) -> int:
     Raises:
         TypeError, ValueError: as `price_units`.
     """
-    return _units(quantity, qty_decimals, "quantity")
+    return scaled(quantity, qty_decimals, "quantity")
 
 
 def decimal_price(units: int) -> Decimal:
@@ -61,7 +61,8 @@ def check_number(value: object, what: str) -> None:
         raise TypeError(f"{what} must be an int, a str or a Decimal, not {type(value).__name__}")
 
 
-def _units(value: Number, decimals: int, what: str) -> int:
+def scaled(value: Number, decimals: int, what: str) -> int:
+    """A number in units of 10**-decimals; `what` names it in errors. Raises as `price_units`."""
     check_number(value, what)
     if isinstance(value, int):
         units = value

@@ -15,7 +15,6 @@ A relative path counts from the directory of the file, so a folder that holds bo
 
 from __future__ import annotations
 
-import tomllib
 from pathlib import Path
 from typing import Annotated, Literal, TypeVar
 
@@ -23,8 +22,8 @@ import msgspec
 
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.cluster_config import NODE_NAME, ClusterConfig, check_cluster
-from exchange.config.config_keys import refuse_unknown_keys
 from exchange.errors import OperatorFault
+from exchange.files.documents import load
 from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
 
 MEMBER_RATE = 10_000
@@ -196,19 +195,7 @@ def load_config(path: Path) -> NodeConfig:
         OperatorFault: absent, not TOML, an unknown key, a wrong type, or settings that contradict
             each other; the message names the file and the key.
     """
-    try:
-        raw = path.read_bytes()
-    except OSError as error:
-        raise OperatorFault(f"{path}: cannot be read: {error.strerror}") from error
-    try:
-        table = tomllib.loads(raw.decode("utf-8"))
-        refuse_unknown_keys(table, NodeConfig)
-        config = msgspec.convert(table, NodeConfig)
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        raise OperatorFault(f"{path}: is not TOML: {error}") from error
-    except (OperatorFault, msgspec.ValidationError) as error:
-        raise OperatorFault(f"{path}: {error}") from error
-    config = _from_beside(path.parent, config)
+    config = _from_beside(path.parent, load(path, NodeConfig))
     check_config(config)
     return config
 
@@ -218,7 +205,9 @@ def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
 
     def placed(part: Part, *names: str) -> Part:
         found = {name: getattr(part, name) for name in names}
-        paths = {name: str(directory / path) for name, path in found.items() if path}
+        paths = {
+            name: str(directory / Path(path).expanduser()) for name, path in found.items() if path
+        }
         return msgspec.structs.replace(part, **paths)
 
     cluster = config.cluster

@@ -12,6 +12,9 @@ from typing import Annotated
 
 import msgspec
 
+from exchange.errors import OperatorFault
+from exchange.files.documents import convert, parse
+from exchange.files.text import decode
 from exchange.model.enums import AssetClass, Phase
 from exchange.model.trading_rules import ScheduleStep
 from exchange.schedule.faults import ScheduleFault, TimeFault
@@ -72,7 +75,7 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         except KeyError:
             names = ", ".join(kind.name.lower() for kind in AssetClass)
             raise ScheduleFault(
-                "FILE_INVALID", f"asset class {self.asset_class!r} is none of {names}"
+                "FILE_INVALID", f"asset class {self.asset_class!r} is not one of {names}"
             ) from None
 
     def plan(self, now_ns: int) -> Plan:
@@ -80,11 +83,11 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         zone = self.local_zone() if self.zone else None
         steps = []
         for number, step in enumerate(self.steps, 1):
-            phase = PHASES.get(step.phase.lower())
+            phase = PHASES.get(step.phase.lower().replace("-", "_").replace(" ", "_"))
             if phase is None:
                 names = ", ".join(PHASES)
                 raise ScheduleFault(
-                    "FILE_INVALID", f"step {number}: {step.phase!r} is none of {names}"
+                    "FILE_INVALID", f"step {number}: {step.phase!r} is not one of {names}"
                 )
             try:
                 ts_ns = parse_moment(step.at, now_ns=now_ns, zone=zone)
@@ -115,13 +118,11 @@ def document_of(plan: Plan, zone: str, *, with_day_ends: bool = True, **about: s
     return Document(FORMAT, zone, day_ends=ends, steps=steps, **about)
 
 
-def read_document(text: bytes, form: str) -> Document:
-    """A document from a file's content; `form` is TOML or JSON. Raises ScheduleFault."""
+def read_document(text: bytes) -> Document:
+    """Parse the content of a TOML or JSON schedule file. Raises ScheduleFault."""
     try:
-        if form == JSON:
-            return msgspec.json.decode(text, type=Document)
-        return msgspec.toml.decode(text, type=Document)
-    except (msgspec.MsgspecError, UnicodeDecodeError, ValueError) as error:
+        return convert(parse(decode(text)), Document)
+    except OperatorFault as error:
         raise ScheduleFault("FILE_INVALID", str(error)) from error
 
 

@@ -16,7 +16,8 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
-from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+from fractions import Fraction
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
 from exchange.model.trading_rules import MINUTE_NS
 from exchange.model.units import NS_PER_S, TIMESTAMP_MAX_NS
@@ -34,10 +35,29 @@ _UNITS_NS = {
     "us": 1_000,
     "ns": 1,
 }
-_PART = re.compile(r"(\d+)(d|h|ms|us|ns|m|s)")
+_UNIT_WORDS = {
+    "day": "d",
+    "hour": "h",
+    "hr": "h",
+    "minute": "m",
+    "min": "m",
+    "second": "s",
+    "sec": "s",
+}
+_PART = re.compile(r"(\d{1,20}(?:\.\d{1,9})?) ?([a-z]+) ?", re.ASCII)
 _LOCAL = re.compile(
-    r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d)?)(?:\.(\d{1,9}))?\s*(Z|[+-]\d\d:\d\d)?", re.ASCII
+    r"(\d{4}-\d\d-\d\d)[T ] *(\d\d?:\d\d(?::\d\d)?)(?:[.,](\d{1,9}))?"
+    r"\s*(Z\b|[+-]\d\d(?::?\d\d)?)?",
+    re.ASCII | re.IGNORECASE,
 )
+_REGIONS = {
+    **dict.fromkeys(("ET", "EST", "EDT"), "America/New_York"),
+    **dict.fromkeys(("CT", "CST", "CDT"), "America/Chicago"),
+    **dict.fromkeys(("MT", "MST", "MDT"), "America/Denver"),
+    **dict.fromkeys(("PT", "PST", "PDT"), "America/Los_Angeles"),
+    "BST": "Europe/London",
+    "CEST": "Europe/Berlin",
+}
 _RAW_DIGITS = 16  # fewer would be a time in the first four months of 1970, or a slip
 
 
@@ -46,9 +66,11 @@ def zone_of(name: str) -> ZoneInfo:
     try:
         return ZoneInfo(name)
     except (ZoneInfoNotFoundError, ValueError, OSError) as error:
-        raise TimeFault(
-            f"{name!r} is no time zone known here; write one like Europe/Berlin or UTC"
-        ) from error
+        for known in available_timezones():
+            if known.lower() == name.lower().replace(" ", "_"):
+                return ZoneInfo(known)
+        like = _REGIONS.get(name.upper(), "Europe/Berlin or UTC")
+        raise TimeFault(f"{name!r} is not a known time zone; write one like {like}") from error
 
 
 def parse_moment(text: str, *, now_ns: int, zone: tzinfo | None = None) -> int:
@@ -63,7 +85,7 @@ def parse_moment(text: str, *, now_ns: int, zone: tzinfo | None = None) -> int:
         TimeFault: it is no moment, has no zone, or is skipped or shown twice by a clock change.
     """
     text = text.strip()
-    if text == "now":
+    if text.lower() == "now":
         return now_ns
     if text.startswith("+"):
         return _in_range(now_ns + parse_length(text[1:]), text)
@@ -72,19 +94,20 @@ def parse_moment(text: str, *, now_ns: int, zone: tzinfo | None = None) -> int:
     found = _LOCAL.match(text)
     if found is None:
         raise TimeFault(
-            f"{text!r} is no time; write 2026-03-09T09:30:00-04:00, "
+            f"{text!r} is not a time; write 2026-03-09T09:30:00-04:00, "
             "'2026-03-09 09:30 America/New_York', +10m, now, or nanoseconds"
         )
     day, clock, fraction, offset = found.groups()
+    clock = f"0{clock}" if clock[1] == ":" else clock
     name = text[found.end() :].strip()
     if offset and name:
         raise TimeFault(f"{text!r} has an offset and a zone; write one of them")
     try:
         local = datetime.fromisoformat(f"{day}T{clock}")
         if offset:
-            local = datetime.fromisoformat(f"{day}T{clock}{offset.replace('Z', '+00:00')}")
+            local = datetime.fromisoformat(f"{day}T{clock}{offset.upper().replace('Z', '+00:00')}")
     except ValueError as error:
-        raise TimeFault(f"{text!r} is no time: {error}") from error
+        raise TimeFault(f"{text!r} is not a time: {error}") from error
     if not offset:
         local = _in_zone(local, zone_of(name) if name else zone, text)
     return _in_range(to_ns(local) + int((fraction or "").ljust(9, "0")), text)
@@ -92,10 +115,16 @@ def parse_moment(text: str, *, now_ns: int, zone: tzinfo | None = None) -> int:
 
 def parse_length(text: str) -> int:
     """Nanoseconds of a length of time. Raises TimeFault."""
-    parts = _PART.findall(text)
-    if not parts or "".join(number + unit for number, unit in parts) != text or not text.isascii():
-        raise TimeFault(f"{text!r} is no length of time; write one like 5m, 90s or 1h30m")
-    return sum(int(number) * _UNITS_NS[unit] for number, unit in parts)
+    words = text.strip().lower()
+    parts = [
+        (Fraction(number), _UNIT_WORDS.get(unit.removesuffix("s"), unit))
+        for number, unit in _PART.findall(words)
+    ]
+    if parts and not _PART.sub("", words) and all(unit in _UNITS_NS for _, unit in parts):
+        total = sum(number * _UNITS_NS[unit] for number, unit in parts)
+        if total == int(total):
+            return int(total)
+    raise TimeFault(f"{text!r} is not a duration; write one like 5m, 90s or 1h30m")
 
 
 def show_moment(ns: int, zone: tzinfo = UTC) -> str:
@@ -137,6 +166,12 @@ def _in_zone(local: datetime, zone: tzinfo | None, text: str) -> datetime:
     if zone is None:
         raise TimeFault(f"{text!r} names no time zone; add one like America/New_York, or Z")
     first, second = local.replace(tzinfo=zone, fold=0), local.replace(tzinfo=zone, fold=1)
+    region = _REGIONS.get(str(zone))
+    if region and local.replace(tzinfo=ZoneInfo(region), fold=1).dst():
+        raise TimeFault(
+            f"{text!r}: {zone} ignores daylight saving time, which applies on that day; "
+            f"write {region}, or the offset {first:%z}"
+        )
     if first.utcoffset() == second.utcoffset():
         return first
     offsets = f"{first:%z} or {second:%z}"

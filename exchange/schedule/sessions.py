@@ -70,11 +70,17 @@ def read_sessions(calendar: str, first: date, last: date) -> CalendarSessions:
             warnings.simplefilter("ignore", DeprecationWarning)
             # A day before: the library refuses a range of one day. No day after: some calendars
             # end with the year up to which their holidays are known.
-            found = library.get_calendar(calendar, start=first - timedelta(days=1), end=last)
+            found = library.get_calendar(
+                calendar.upper() if len(calendar) == len("XNYS") else calendar,
+                start=first - timedelta(days=1),
+                end=last,
+            )
     except library.errors.InvalidCalendarName as error:
         raise ScheduleFault(
             "CALENDAR_UNKNOWN", f"{calendar!r}; known are XNYS, XNAS, XFRA, XLON ... and {ALWAYS}"
         ) from error
+    except library.errors.NoSessionsError as error:
+        raise ScheduleFault("NO_SESSION", f"{calendar} has none from {first} to {last}") from error
     except NotImplementedError as error:
         raise ScheduleFault(
             "CALENDAR_BROKEN",

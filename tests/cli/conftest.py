@@ -58,6 +58,7 @@ def own_settings(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """No test sees the settings of the person who runs it."""
     for name in ("ENDPOINTS", "CONTEXT", "OUTPUT", "TOKEN", "TOKEN_FILE", "MEMBER", "OPERATOR"):
         monkeypatch.delenv(f"EXCTL_{name}", raising=False)
+    monkeypatch.delenv("EXCTL_UNITS", raising=False)
     monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "absent.toml"))
 
 

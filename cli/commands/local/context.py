@@ -1,25 +1,16 @@
-"""`exctl context`: the exchanges that the configuration file names.
-
-Room: reading `config.toml` and changing its one line `current = "..."`; what a context means is
-`cli.framework.connection`'s. Tokens and files that a context names are not opened.
-"""
+"""`exctl context`: saved connections."""
 
 from __future__ import annotations
 
-import os
-import re
-import tempfile
-import tomllib
 from pathlib import Path
-from typing import Any
 
 import click
 
-from cli.framework.connection import config_path, resolve
-from cli.framework.verb import App, Verb, noun, with_app
+from cli.framework.connection import resolve
+from cli.framework.contexts import PATH_KEYS, Context, config_path, read_contexts, save
+from cli.framework.verb import FLAGS, App, Verb, noun, with_app
 
-_CURRENT = re.compile(r"^current\s*=.*$", re.MULTILINE)
-context = noun("context", "Exchanges of config.toml: list, show, use.")
+context = noun("context", "Manage saved connections.")
 
 
 @context.command("list", cls=Verb)
@@ -31,17 +22,16 @@ def list_contexts(app: App) -> None:
     Example:
       exctl context list
     """
-    _, config = _read()
-    current = config.get("current")
+    config = read_contexts()
     rows = [
         {
             "name": name,
-            "current": "yes" if name == current else "",
+            "current": "yes" if name == config.current else "",
             "endpoints": str(row.get("endpoints", "")),
             "operator": str(row.get("operator", "")),
             "member": str(row.get("member", "")),
         }
-        for name, row in _contexts(config).items()
+        for name, row in config.contexts.items()
     ]
     app.output.items("contexts", rows)
 
@@ -66,6 +56,7 @@ def show(app: App, name: str) -> None:
         "tls": "yes" if found.tls else "no",
         "timeout": found.timeout_s,
         "output": found.output,
+        "units": found.units or "",
     }
     app.output.record(told, told)
 
@@ -80,51 +71,42 @@ def use(app: App, name: str) -> None:
     Example:
       exctl context use paper
     """
-    text, config = _read()
-    if name not in _contexts(config):
-        raise click.UsageError(f"there is no context {name!r} in {config_path()}")
-    resolve({"context": name})  # refused now rather than by each later command
-    line = f"current = {_quoted(name)}"
-    changed = _CURRENT.sub(lambda _: line, text, count=1) if "current" in config else ""
-    changed = changed or f"{line}\n{text}"
-    if tomllib.loads(changed) != {**config, "current": name}:
-        raise click.UsageError(
-            f"{config_path()}: write `{line}` by hand; it stands there unusually"
-        )
-    _replace(config_path(), changed)
+    resolve({"context": name})  # fail now, not in each later command
+    save(name, use=True)
     told = {"current": name}
     app.output.record(told, told)
 
 
-def _read() -> tuple[str, dict[str, Any]]:
-    path = config_path()
-    try:
-        text = path.read_text("utf-8")
-        return text, tomllib.loads(text)
-    except FileNotFoundError:
-        return "", {}
-    except (OSError, UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
-        raise click.UsageError(f"{path}: {error}") from error
+@context.command("add", cls=Verb)
+@click.argument("name")
+@click.option("--member", help="Member to act as, in open mode.")
+@click.option("--use", "make_current", is_flag=True, help="Make it the current context.")
+@with_app
+def add(app: App, name: str, member: str | None, make_current: bool) -> None:
+    """Save a connection under NAME. The first context becomes the current one.
 
+    Saves --endpoints (required), --token-file, --cacert, --cert, --key, --operator, --timeout and
+    --units, which defaults to display.
 
-def _contexts(config: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    found = config.get("contexts", {})
-    if not isinstance(found, dict) or not all(isinstance(row, dict) for row in found.values()):
-        raise click.UsageError(f"{config_path()}: contexts are tables [contexts.NAME]")
-    return found
+    \b
+    Example:
+      exctl context add paper --endpoints 127.0.0.1:7001 --use
+    """
+    from exchange.client import parse_endpoints
 
-
-def _quoted(name: str) -> str:
-    escaped = name.replace("\\", "\\\\").replace('"', '\\"')
-    return f'"{escaped}"'
-
-
-def _replace(path: Path, text: str) -> None:
-    handle, name = tempfile.mkstemp(dir=path.parent, prefix=".config")
-    try:
-        with os.fdopen(handle, "w", encoding="utf-8") as file:
-            file.write(text)
-        Path(name).replace(path)
-    except OSError as error:
-        Path(name).unlink(missing_ok=True)
-        raise click.UsageError(f"{path}: {error.strerror}") from error
+    flags = {"units": "display", **click.get_current_context().meta.get(FLAGS, {})}
+    given = {key: value for key, value in flags.items() if key not in {"context", "output"}}
+    if "endpoints" not in given:
+        raise click.UsageError("--endpoints is required")
+    parse_endpoints(given["endpoints"])
+    if ("cert" in given) != ("key" in given):
+        raise click.UsageError("--cert and --key go together: give both or none")
+    for key in given.keys() & PATH_KEYS:
+        path = Path(given[key]).expanduser().absolute()
+        if not path.is_file():
+            raise click.UsageError(f"{key} {path}: no such file")
+        given[key] = str(path)
+    is_current = make_current or not read_contexts().contexts
+    save(name, Context(member=member, **given), use=is_current)
+    result = {"context": name, "current": is_current, "file": str(config_path())}
+    app.output.record(result, result)

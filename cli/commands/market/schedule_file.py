@@ -9,13 +9,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.framework import exit_codes
 from cli.framework.output import warn
+from exchange.files.text import read_bytes
 
 if TYPE_CHECKING:
     from exchange.model.enums import AssetClass, Phase
@@ -28,16 +28,11 @@ NAMED_MAX = 3
 
 def load(path: str) -> Document:
     """The document of a file, or of stdin for `-`. Raises UsageError."""
-    from exchange.schedule.document import JSON, TOML, read_document
+    from exchange.schedule.document import read_document
     from exchange.schedule.faults import ScheduleFault
 
     try:
-        text = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
-    except OSError as error:
-        raise click.UsageError(f"{path}: {error.strerror}") from error
-    is_json = path.endswith(".json") or (path == "-" and text.lstrip().startswith(b"{"))
-    try:
-        return read_document(text, JSON if is_json else TOML)
+        return read_document(read_bytes(path))
     except ScheduleFault as fault:
         raise click.UsageError(f"{path}: {fault}") from fault
 

@@ -26,7 +26,6 @@ can be changed without a gap; a running node takes over what changes, `token_wat
 from __future__ import annotations
 
 import hashlib
-import tomllib
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Literal, Protocol
@@ -34,6 +33,7 @@ from typing import Annotated, Literal, Protocol
 import msgspec
 
 from exchange.errors import ClientFault, OperatorFault
+from exchange.files.documents import load
 from exchange.gateway.access.principal import NOBODY, Principal
 from exchange.model.instrument import NAME_PATTERN
 
@@ -165,14 +165,17 @@ class TokenAuthenticator:
 def read_token_file(path: Path) -> list[TokenRow]:
     """The tokens of a file. Raises OperatorFault naming what is wrong and where."""
     try:
-        rows = msgspec.convert(tomllib.loads(path.read_text("utf-8")), TokenFile).token
-    except OSError as error:
-        raise OperatorFault(f"auth.token_file {path}: {error.strerror}") from error
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        raise OperatorFault(f"auth.token_file {path}: is not TOML: {error}") from error
-    except msgspec.ValidationError as error:
-        raise OperatorFault(f"auth.token_file {path}: {error}") from error
+        rows = load(path, TokenFile).token
+    except OperatorFault as error:
+        raise OperatorFault(f"auth.token_file {error}") from error
+    owners: dict[str, TokenRow] = {}
     for row in rows:
+        first = owners.setdefault(row.sha256.lower(), row)
+        if first is not row:
+            raise OperatorFault(
+                f"auth.token_file {path}: {first.name} and {row.name} have the same sha256; "
+                "give each its own token"
+            )
         if not NAME_PATTERN.fullmatch(row.name):
             raise OperatorFault(f"auth.token_file {path}: {row.name!r} is not a name")
     return rows

@@ -100,15 +100,15 @@ def test_the_token_comes_from_the_environment(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("contexts = 3", "no context 'x'"),
+        ("contexts = 3", "Expected `object`.*contexts"),
         ("[contexts.y]", "it has: y"),
-        ("[contexts.x]\ncolour = 1", "unknown keys colour"),
+        ("[contexts.x]\ncolour = 1", "colour is not known"),
         ("nonsense", "config.toml"),
         ("[contexts.x]\ntimeout = 'soon'", "not a number"),
         ("[contexts.x]\ntoken_file = '/nowhere'", "token_file /nowhere"),
         ("[contexts.x]\ncert = 'c.pem'", "go together"),
-        ("[contexts.x]\nmember = 7", "member = 7 must be a text"),
-        ("[contexts.x]\ntoken_file = 7", "token_file = 7 must be a text"),
+        ("[contexts.x]\nmember = 7", "Expected `str.*member"),
+        ("[contexts.x]\ntoken_file = 7", "Expected `str.*token_file"),
     ],
 )
 def test_a_wrong_file_is_named(config: Path, text: str, words: str) -> None:

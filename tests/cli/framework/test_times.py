@@ -45,10 +45,10 @@ def test_a_length_counts_from_now(exctl: Exctl) -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("3600", "is no time"),  # seconds, nanoseconds, a year?
+        ("3600", "is not a time"),  # seconds, nanoseconds, a year?
         ("2036-01-01 00:00", "names no time zone"),
         ("2036-03-09 02:30 America/New_York", "the clocks skip it"),
-        ("+1 hour", "no length of time"),
+        ("+1 moon", "not a duration"),
     ],
 )
 def test_what_could_be_misread_is_usage(exctl: Exctl, text: str, words: str) -> None:

@@ -171,7 +171,7 @@ async def test_a_running_node_takes_over_what_changes_in_the_token_file(tmp_path
         ('[[token]]\nname = "m1"\nrole = "god"\nsha256 = "00"', "role"),
         ('[[token]]\nname = "m1"\nrole = "member"\nsha256 = "00"', "sha256"),
         (f'[[token]]\nname = "a b"\nrole = "member"\nsha256 = "{"0" * 64}"', "is not a name"),
-        ('[[token]]\nname = "m1"\nrole = "member"\ntoken = "plain"', "unknown field `token`"),
+        ('[[token]]\nname = "m1"\nrole = "member"\ntoken = "plain"', "token is not known"),
     ],
 )
 def test_bad_token_file_is_refused_by_name(tmp_path: Path, text: str, wrong: str) -> None:

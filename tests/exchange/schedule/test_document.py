@@ -31,13 +31,13 @@ def test_a_file_is_read_back(form: str) -> None:
     text = write_document(document, form)
 
     assert "2026-03-09T09:25:00-04:00" in text
-    assert read_document(text.encode(), form) == document
-    assert read_document(text.encode(), form).plan(0) == week()
+    assert read_document(text.encode()) == document
+    assert read_document(text.encode()).plan(0) == week()
 
 
 def test_a_file_by_hand_may_use_local_times() -> None:
     text = HEAD + '[[steps]]\nat = "2026-03-09 09:25"\nphase = "OPENING_AUCTION"\ncall = "5m"\n'
-    document = read_document(text.encode(), TOML)
+    document = read_document(text.encode())
 
     at_ns = parse_moment("2026-03-09T13:25:00Z", now_ns=0)
     opening = ScheduleStep(at_ns, Phase.OPENING_AUCTION.value, 5 * MINUTE_NS)
@@ -50,26 +50,26 @@ def test_a_file_by_hand_may_use_local_times() -> None:
     ("text", "words"),
     [
         ("format = 2\n", "<= 1"),
-        ("format = 1\nfarmat = 1\n", "unknown field `farmat`"),
+        ("format = 1\nfarmat = 1\n", "did you mean format"),
         ("zone = 'UTC'\n", "missing required field `format`"),
         ("format 1", "Expected"),
         (HEAD + "steps = 3\n", "Expected `array`"),
-        (HEAD + '[[steps]]\nat = "later"\nphase = "closed"\n', "step 1: .*is no time"),
-        (HEAD + '[[steps]]\nat = "now"\nphase = "lunch"\n', "step 1: 'lunch' is none of closed"),
-        (HEAD + '[[steps]]\nat = "now"\nphase = "closed"\ncall = "x"\n', "no length"),
-        ('format = 1\nzone = "Mars"\n', "no time zone known"),
+        (HEAD + '[[steps]]\nat = "later"\nphase = "closed"\n', "step 1: .*is not a time"),
+        (HEAD + '[[steps]]\nat = "now"\nphase = "lunch"\n', "step 1: 'lunch' is not one of closed"),
+        (HEAD + '[[steps]]\nat = "now"\nphase = "closed"\ncall = "x"\n', "not a duration"),
+        ('format = 1\nzone = "Mars"\n', "not a known time zone"),
         (HEAD + 'day_ends = ["2026-03-08 02:30"]\n', "the clocks skip it"),
     ],
 )
 def test_a_wrong_file_says_what_is_wrong(text: str, words: str) -> None:
     with pytest.raises(ScheduleFault, match=words):
-        read_document(text.encode(), TOML).plan(0)
+        read_document(text.encode()).plan(0)
 
 
 def test_bytes_that_are_no_text_are_refused() -> None:
-    for form in (TOML, JSON):
+    for content in (b"\xff\xfe", b"{\xff"):
         with pytest.raises(ScheduleFault, match="FILE_INVALID"):
-            read_document(b"\xff\xfe", form)
+            read_document(content)
 
 
 def test_a_scope_is_one_thing() -> None:
@@ -77,7 +77,7 @@ def test_a_scope_is_one_thing() -> None:
     assert equity.scope() == ("", AssetClass.EQUITY)
     with pytest.raises(ScheduleFault, match="not both"):
         document_of(week(), NEW_YORK, asset_class="equity", symbol="ABC").scope()
-    with pytest.raises(ScheduleFault, match="'cheese' is none of equity"):
+    with pytest.raises(ScheduleFault, match="'cheese' is not one of equity"):
         document_of(week(), NEW_YORK, asset_class="cheese").scope()
 
 

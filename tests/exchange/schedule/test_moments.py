@@ -44,15 +44,15 @@ def test_every_form_is_the_same_moment(text: str, ns: int) -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("", "is no time"),
-        ("tomorrow", "is no time"),
-        ("1773063000", "is no time"),  # seconds, where nanoseconds are meant
+        ("", "is not a time"),
+        ("tomorrow", "is not a time"),
+        ("1773063000", "is not a time"),  # seconds, where nanoseconds are meant
         ("2026-02-30 09:30Z", "day"),
         ("2026-03-09 25:00Z", "hour"),
         ("2026-03-09 09:30", "names no time zone"),
-        ("2026-03-09 09:30 Mars/Base", "no time zone known"),
+        ("2026-03-09 09:30 Mars/Base", "not a known time zone"),
         ("2026-03-09 09:30Z Europe/Berlin", "an offset and a zone"),
-        ("+soon", "no length of time"),
+        ("+soon", "not a duration"),
         ("2300-01-01 00:00Z", "out of range"),
         ("1969-12-31 23:00Z", "out of range"),
         ("2026-03-08 02:30 America/New_York", "does not exist: the clocks skip it"),
@@ -86,9 +86,9 @@ def test_a_length_is_read_back(ns: int) -> None:
     assert parse_length(show_length(ns)) == ns
 
 
-@pytest.mark.parametrize("text", ["", "5", "m", "5 m", "-5m", "5m3", "1.5h", "٣m"])
+@pytest.mark.parametrize("text", ["", "5", "m", "5 x", "-5m", "5m3", "1.5ns", "٣m"])
 def test_what_is_no_length_is_refused(text: str) -> None:
-    with pytest.raises(TimeFault, match="no length of time"):
+    with pytest.raises(TimeFault, match="not a duration"):
         parse_length(text)
 
 

@@ -164,7 +164,7 @@ def test_nonsense_is_refused_by_name(exctl: Exctl, steps: tuple[str, ...], reaso
         (("set", "--symbol", "ABC", "--market", "--step", "+1h=closed"), "name one of"),
         (("set", "absent.toml"), "absent.toml: No such file"),
         (("clear",), "name one of SYMBOL"),
-        (("show", "ABC", "--zone", "Mars"), "is no time zone"),
+        (("show", "ABC", "--zone", "Mars"), "is not a time zone"),
         (("generate", "--from", "2036-01-01", "--to", "2036-01-02"), "name --calendar"),
         (
             ("generate", "--calendar", "XNOPE", "--from", "2036-01-01", "--to", "2036-01-02"),

@@ -1,0 +1,71 @@
+"""Parameter types for numbers and codes. Times are in `times.py`."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import Any
+
+import click
+
+DECIMAL = re.compile(r"[+-]?(\d+(_\d+)*\.?\d*|\.\d+)([eE][+-]?\d{1,2})?", re.ASCII)
+OTHER_MARKS = "write it like 1250.50, without thousands separators"
+
+
+class Whole(click.IntRange):
+    """A whole number with optional bounds."""
+
+    name = "integer"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """The number, or a usage error."""
+        try:
+            number = int(value)
+        except ValueError:
+            self.fail(f"{value!r} must be a whole number", param, ctx)
+        return super().convert(number, param, ctx)
+
+
+class Seconds(click.FloatRange):
+    """A number of seconds, or a duration with a unit such as `500ms`."""
+
+    name = "duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Seconds, or a usage error."""
+        from cli.framework.times import LENGTH
+
+        try:
+            seconds = float(value)
+        except ValueError:
+            seconds = LENGTH.convert(value, param, ctx) / 1e9
+        if math.isnan(seconds):
+            self.fail(f"{value!r} is not a number", param, ctx)
+        return super().convert(seconds, param, ctx)
+
+
+class Number(click.ParamType[str]):
+    """A decimal number, kept as text until its scale is known."""
+
+    name = "number"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        """The text, or a usage error."""
+        text = str(value).strip()
+        if not DECIMAL.fullmatch(text):
+            self.fail(f"{value!r} is not a decimal number; {OTHER_MARKS}", param, ctx)
+        return text.replace("_", "")
+
+
+class Code(click.ParamType[str]):
+    """A currency, asset or market code, typed in any case."""
+
+    name = "code"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        """The code in upper case."""
+        return str(value).strip().upper()
+
+
+NUMBER = Number()
+CODE = Code()

@@ -1,0 +1,1 @@
+"""Reading the files that people edit, and writing text that stays text."""

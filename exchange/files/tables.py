@@ -1,0 +1,254 @@
+"""Read CSV and xlsx tables as spreadsheets save them.
+
+The separator, the encoding and the header row are detected. So is the decimal mark: a number such
+as `1,250` is read the way the file's other numbers are written, and refused if they do not decide.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+import zipfile
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import datetime
+from decimal import Decimal
+from itertools import islice
+from pathlib import Path
+
+from exchange.errors import OperatorFault
+from exchange.files.safe_text import FORMULA_STARTS, cell_text
+from exchange.files.text import FILE_BYTES_MAX, decode, read_bytes
+from exchange.model.spelling import folded, suggestion
+
+ROWS_MAX = 200_000
+COLUMNS_MAX = 256
+TITLE_ROWS_MAX = 50
+ERRORS_SHOWN = 20
+UNPACKED_BYTES_MAX = 4 * FILE_BYTES_MAX
+
+Cell = str | Decimal
+Grid = list[list[Cell]]
+
+_NUMBERS = {
+    mark: re.compile(
+        rf"[+-]?(?=[{mark}]?\d)(\d*|[1-9]\d{{0,2}}([{group}' ]\d{{2,3}})*[{group}' ]\d{{3}})"
+        rf"([{mark}]\d*)?([eE][+-]?\d{{1,2}})?",
+        re.ASCII,
+    )
+    for mark, group in (".,", ",.")
+}
+_TYPOGRAPHY = str.maketrans("\u00a0\u202f\u2009\u2019\u2212", "   '-")
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """The non-empty cells of a row by column name; `number` is the row that a spreadsheet shows."""
+
+    number: int
+    cells: dict[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Table:
+    """The rows below the header, and one error for each cell that was left out as unreadable."""
+
+    rows: list[Row]
+    errors: list[str]
+
+
+def read_table(
+    path: Path | str,
+    columns: Collection[str],
+    *,
+    required: Collection[str] = (),
+    numbers: Collection[str] = (),
+    aliases: Mapping[str, str] | None = None,
+    ignored: Collection[str] = (),
+    decimal_mark: str | None = None,
+    sheet: str | None = None,
+) -> Table:
+    """Read a table. Add your own errors to its `errors`, then pass them to `refuse`.
+
+    Args:
+        columns: the known column names; headers match in any case and punctuation.
+        required: columns that every row must fill.
+        numbers: columns whose cells are returned as plain decimals, such as `1250.50`.
+        aliases: other headers, mapped to column names.
+        ignored: headers to skip. Any other unknown header is an error.
+        decimal_mark: `.` or `,`; detected by default.
+        sheet: the worksheet, if several have a header.
+
+    Raises:
+        OperatorFault: the file cannot be read, or its header is missing or wrong.
+    """
+    names = {folded(name): name for name in columns}
+    names |= {folded(alias): name for alias, name in (aliases or {}).items()}
+    names |= dict.fromkeys(map(folded, ignored), "")
+    raw = read_bytes(path)
+    try:
+        if raw.startswith(b"PK\x03\x04"):
+            grid, separator = _worksheet(raw, names, sheet), ""
+        else:
+            grid, separator = _csv(raw, names)
+        if len(grid) > ROWS_MAX:
+            raise ValueError(f"has more than {ROWS_MAX:,} rows; split it")
+        start = _header_row(grid, names)[1]
+        header = _header(grid[start] if grid else [], start + 1, names, required)
+    except (ValueError, csv.Error) as error:
+        raise OperatorFault(f"{path}: {error}") from error
+    body = grid[start + 1 :]
+    numeric = (c for row in body for i, c in enumerate(row) if header.get(i) in numbers)
+    marks = decimal_mark or _decimal_marks(numeric)
+    table = Table([], [])
+    for number, cells in enumerate(body, start + 2):
+        filled = {i: cell for i, cell in enumerate(cells) if cell != "" and header.get(i) != ""}
+        if not filled or cells == grid[start]:
+            continue
+        row = Row(number, {})
+        problems = dict.fromkeys(required, "is empty")
+        for index, cell in filled.items():
+            name = header.get(index, str(index + 1))
+            try:
+                if index not in header:
+                    raise ValueError(f"'{cell}' has no header; quote cells that hold a separator")
+                is_number = name in numbers and isinstance(cell, str)
+                value = _number(str(cell), marks, separator) if is_number else cell
+                row.cells[name] = cell_text(value)
+                problems.pop(name, None)
+            except ValueError as error:
+                problems[name] = str(error)
+        table.errors.extend(f"row {number}, column {name}: {why}" for name, why in problems.items())
+        if problems.keys().isdisjoint(required):
+            table.rows.append(row)
+    return table
+
+
+def refuse(path: Path | str, errors: Sequence[str]) -> None:
+    """Raise one OperatorFault that lists the errors of a file, if there are any."""
+    if errors:
+        lines = [f"{path}: {error}" for error in errors[:ERRORS_SHOWN]]
+        if len(errors) > ERRORS_SHOWN:
+            lines.append(f"and {len(errors) - ERRORS_SHOWN} more errors")
+        raise OperatorFault("\n".join(lines))
+
+
+def _csv(raw: bytes, names: Collection[str]) -> tuple[Grid, str]:
+    text = decode(raw, "cp1252")
+    if "\0" in text:
+        raise ValueError("is neither CSV nor xlsx; save it as one of them")
+
+    def rows(separator: str, limit: int) -> Grid:
+        reader = csv.reader(io.StringIO(text), delimiter=separator, skipinitialspace=True)
+        return [[_cell(cell) for cell in row] for row in islice(reader, limit)]
+
+    best = max(",;\t|", key=lambda one: _header_row(rows(one, TITLE_ROWS_MAX), names)[0])
+    return rows(best, ROWS_MAX + 1), best
+
+
+def _worksheet(raw: bytes, names: Collection[str], wanted: str | None) -> Grid:
+    try:
+        sheets = dict(_worksheets(raw))
+    except ModuleNotFoundError:
+        raise ValueError("reading xlsx needs: pip install 'lockstep-exchange[xlsx]'") from None
+    except (zipfile.BadZipFile, KeyError, SyntaxError, OSError) as error:
+        raise ValueError(f"is not a readable xlsx workbook: {error}") from error
+    if wanted:
+        found = [title for title in sheets if title.casefold() == wanted.casefold()]
+    else:
+        found = [title for title, grid in sheets.items() if _header_row(grid, names)[0]]
+        found = found or list(sheets)
+    if len(found) != 1:
+        raise ValueError(f"choose one of the sheets {', '.join(found or sheets)} with --sheet")
+    return sheets[found[0]]
+
+
+def _worksheets(raw: bytes) -> Iterator[tuple[str, Grid]]:
+    from openpyxl import load_workbook  # noqa: PLC0415 - an extra
+
+    with zipfile.ZipFile(io.BytesIO(raw)) as archive:
+        if sum(part.file_size for part in archive.infolist()) > UNPACKED_BYTES_MAX:
+            raise ValueError(f"unpacks to more than {UNPACKED_BYTES_MAX >> 20} MiB; split it")
+        sheets = (name for name in archive.namelist() if name.startswith("xl/worksheets/"))
+        uncalculated = rb'<c r="(\w+)"(?: s="\d+")?><f>[^<]*</f>(?:<v ?/>|<v></v>)?</c>'
+        for name in sheets:
+            if found := re.search(uncalculated, archive.read(name)):
+                raise ValueError(
+                    f"the formula in {found[1].decode()} has no stored value; "
+                    "open and save the file in a spreadsheet program"
+                )
+    with closing(load_workbook(io.BytesIO(raw), read_only=True, data_only=True)) as workbook:
+        for sheet in workbook.worksheets:
+            sheet.reset_dimensions()  # some writers state a wrong size
+            rows = islice(sheet.iter_rows(values_only=True), ROWS_MAX + 1)
+            yield sheet.title, [[_cell(value) for value in row[:COLUMNS_MAX]] for row in rows]
+
+
+def _cell(value: object) -> Cell:
+    if isinstance(value, float):
+        return Decimal(f"{value:.15g}")  # the digits that a spreadsheet shows
+    if isinstance(value, datetime):
+        return value.isoformat().removesuffix("T00:00:00")
+    text = cell_text(value).strip()
+    if text.startswith('="') and text.endswith('"'):
+        return text[2:-1]
+    return text[1:] if text.startswith("'") and text[1:].startswith(FORMULA_STARTS) else text
+
+
+def _header_row(grid: Grid, names: Collection[str]) -> tuple[int, int]:
+    """The most known headers in one row, and the index of the first such row."""
+    counts = [sum(folded(str(c)) in names for c in row) for row in grid[:TITLE_ROWS_MAX]] or [0]
+    return max(counts), counts.index(max(counts))
+
+
+def _header(
+    cells: Sequence[Cell], number: int, names: Mapping[str, str], required: Collection[str]
+) -> dict[int, str]:
+    header: dict[int, str] = {}
+    known = list(dict.fromkeys(filter(None, names.values())))
+    for index, cell in enumerate(map(str, cells)):
+        name = names.get(folded(cell))
+        where = f"row {number}, column {index + 1}"
+        if cell and name is None:
+            hint = suggestion(cell, known) or f"; the columns are {', '.join(known)}"
+            raise ValueError(f"{where}: unknown header {cell!r}{hint}")
+        if name and name in header.values():
+            raise ValueError(f"{where}: {name} appears twice")
+        if name is not None:
+            header[index] = name
+    if missing := [name for name in required if name not in header.values()]:
+        raise ValueError(f"has no header row with the column {', '.join(missing)}")
+    return header
+
+
+def _readings(text: str) -> dict[str, Decimal]:
+    """The value under each decimal mark with which the text is a number."""
+    text = text.translate(_TYPOGRAPHY)
+    return {
+        mark: Decimal(re.sub(rf"[^\deE+{mark}\-]", "", text).replace(mark, "."))
+        for mark, pattern in _NUMBERS.items()
+        if pattern.fullmatch(text)
+    }
+
+
+def _decimal_marks(cells: Iterable[Cell]) -> str:
+    """The marks that the unambiguous numbers use."""
+    readings = (_readings(cell) for cell in set(cells) if isinstance(cell, str))
+    return "".join({mark for found in readings if len(found) == 1 for mark in found})
+
+
+def _number(text: str, marks: str, separator: str) -> Decimal:
+    readings = _readings(text)
+    if not readings:
+        raise ValueError(f"{text!r} is not a number")
+    if marks in readings:
+        return readings[marks]
+    if len(values := set(readings.values())) == 1:
+        return values.pop()
+    if not marks and separator == "," and "," not in text:
+        return readings["."]
+    raise ValueError(
+        f"{text!r} could be {readings['.']} or {readings[',']}; choose with --decimal-mark"
+    )

@@ -1,0 +1,31 @@
+"""Tolerant matching of typed words, and suggestions for mistyped ones."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from difflib import get_close_matches
+
+LISTED_MAX = 30
+WORD_MAX = 64
+
+
+def folded(word: str) -> str:
+    """The word without case and punctuation: `Tick Size`, `tick-size` and `tickSize` are equal."""
+    return re.sub(r"[\W_]", "", word.casefold())
+
+
+def suggestion(word: str, known: Iterable[str]) -> str:
+    """`; did you mean NAME?` to append to an error, or "" if no name is close."""
+    names = {folded(name): name for name in known if name != word}
+    close = get_close_matches(folded(word[:WORD_MAX]), names, 1)
+    return f"; did you mean {names[close[0]]}?" if close else ""
+
+
+def choose(word: str, known: Iterable[str]) -> str:
+    """The known word that was typed in any spelling. Raises ValueError listing the choices."""
+    names = {folded(name): name for name in known}
+    if folded(word) in names:
+        return names[folded(word)]
+    listed = ", ".join(list(names.values())[:LISTED_MAX])
+    raise ValueError(f"{word!r} is not one of {listed}{suggestion(word, names.values())}")
