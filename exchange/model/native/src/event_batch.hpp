@@ -47,6 +47,7 @@ class Batch {
   }
   // Of a batch whose head holds.
   uint64_t ts_ns() const { return load<uint64_t>(16); }
+  uint64_t log_index() const { return load<uint64_t>(8); }
   // With its head.
   std::string_view bytes_of(const Record& r) const {
     return {reinterpret_cast<const char*>(data_) + r.begin - kRecordHead,

@@ -11,6 +11,7 @@
 #include <new>
 #include <vector>
 
+#include "columns.hpp"
 #include "excerpts.hpp"
 #include "levels.hpp"
 #include "overview.hpp"
@@ -386,7 +387,28 @@ PyObject* unpack(PyObject*, PyObject* stored) {
   return raw.release();
 }
 
+PyObject* columns(PyObject*, PyObject* args) {
+  PyObject *batches = nullptr, *plan = nullptr, *sizes = nullptr;
+  std::string_view steps, widths, raw;
+  if (!PyArg_ParseTuple(args, "O!SS", &PyTuple_Type, &batches, &plan, &sizes) ||
+      !bytes(plan, steps) || !bytes(sizes, widths))
+    return nullptr;
+  return listed([&](PyObject* list) {
+    ColumnScan scan;
+    if (!scan.plan(steps, widths)) return false;
+    for (Py_ssize_t i = 0; i < PyTuple_GET_SIZE(batches); ++i)
+      if (!bytes(PyTuple_GET_ITEM(batches, i), raw) || !scan.scan(raw)) return false;
+    for (const Column& one : scan.columns)
+      if (!add(list, Py_BuildValue("(y#y#)", one.data.data(), std::ssize(one.data),
+                                   reinterpret_cast<const char*>(one.offsets.data()),
+                                   std::ssize(one.offsets) * 8)))
+        return false;
+    return true;
+  });
+}
+
 PyMethodDef methods[] = {
+    {"columns", columns, METH_VARARGS, "Fields of events as (data, string offsets) per column."},
     {"select", select, METH_VARARGS, "Where records of the wanted kinds stand."},
     {"excerpts", excerpts, METH_VARARGS, "Records of a stretch by whose they are, and its end."},
     {"overview", overview, METH_O, "What the feeds ask of every batch, at once."},

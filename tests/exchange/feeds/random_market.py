@@ -1,0 +1,21 @@
+"""Random runs over the whole command space, for comparing a feed with the engine."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+from exchange.model.batch import EventBatch
+from exchange.model.codec import encode_entry
+from tests.fuzz.course import Course
+
+
+def random_batches(engine, seed, entries):
+    """Apply random entries to `engine`, yielding the batch of each."""
+    course = Course(seed, SimpleNamespace(native=engine))
+    opening = course.opening()
+    for number in range(len(opening) + entries):
+        step = opening[number] if number < len(opening) else course.entry()
+        entry = encode_entry(number + 1, 1, step.ts_ns, len(step.records), b"".join(step.records))
+        batch = EventBatch(engine.apply(entry))
+        course.learn(batch)
+        yield batch
