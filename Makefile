@@ -99,7 +99,10 @@ proto: $(STAMP) ## regenerate exchange/api from proto/
 proto-check: $(STAMP) ## fail when exchange/api differs from what proto/ generates
 	$(BIN)/python -m pytest -q -p no:randomly tests/test_tidy_proto.py
 
-.PHONY: layouts
+.PHONY: docs layouts
+docs: $(STAMP) ## regenerate the CLI and configuration references
+	$(BIN)/python -m tests.reference_pages
+
 layouts: $(STAMP) ## write the byte layouts of the model as C++ for the native engine
 	LOCKSTEP_REWRITE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:randomly -p no:xdist \
 	  tests/exchange/engine/native/test_layouts.py

@@ -7,7 +7,7 @@
 
 Room: bytes and indexes. It imports nothing of ours but itself and knows no order and no event.
 Invariants: what a call acknowledged is on disk; a damaged byte is found, named and refused.
-Read `storage/README.md` for layouts, durability and the order of recovery.
+Read `docs/storage.md` for layouts, durability and the order of recovery.
 """
 
 from __future__ import annotations

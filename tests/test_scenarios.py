@@ -1,13 +1,12 @@
 """The project's own scenarios hold on every engine, and none of them could hold by accident.
 
-Each file tells one rule, `tests/scenarios/README.md` says which. Each run also replays its log,
+Each file tests the rule in its name. Each run also replays its log,
 restarts from snapshots on the way, and audits R11 (`exchange.scenario.run`).
 """
 
 from __future__ import annotations
 
 import re
-from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 
@@ -53,14 +52,6 @@ def _spoiled(statement: Statement) -> Statement:
     *rest, last = statement.expectations
     words = replace(last.words, args=("nobody", *last.words.args[1:]))
     return replace(statement, expectations=(*rest, last._replace(words=words)))
-
-
-def test_the_readme_lists_every_scenario_once_and_no_other() -> None:
-    text = (FOLDER / "README.md").read_text(encoding="utf-8")
-    named = Counter(re.findall(r"`((?:r\d|dark_)\w+)`", text))
-
-    assert set(named) == {path.stem for path in FILES}
-    assert set(named.values()) == {1}
 
 
 def test_scenarios_are_named_by_their_rule_and_say_it_first() -> None:

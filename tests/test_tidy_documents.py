@@ -10,7 +10,7 @@ import re
 
 from tests.tidy_source import GENERATED, PACKAGES, ROOT
 
-RULEBOOK = ROOT / "exchange" / "engine" / "RULEBOOK.md"
+RULEBOOK = ROOT / "docs" / "rulebook.md"
 
 SUFFIXES = frozenset({".cpp", ".hpp", ".md", ".proto", ".py", ".txt"})
 
@@ -58,3 +58,15 @@ def test_what_is_not_there_is_caught() -> None:
     assert known == {"R4.1", "R4.2", "R5.1"}
     assert missing("R4.2, R5.1 and proto/SPEC.md", known, {"SPEC.md"}) == []
     assert missing("R4.3 (PLAN.md, 2)", known, {"SPEC.md"}) == ["PLAN.md", "R4.3"]
+
+
+def test_links_and_source_paths_of_the_manual_exist():
+    broken = []
+    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), ROOT / "examples/README.md"]:
+        text = page.read_text("utf-8")
+        links = re.findall(r"\]\(([\w./-]+)(?:#[\w-]+)?\)", text)
+        paths = re.findall(rf"`((?:{'|'.join(PACKAGES)}|tests)/[\w/]+\.\w+)`", text)
+        targets = [*(page.parent / link for link in links), *(ROOT / path for path in paths)]
+        broken += [f"{page.name}: {target}" for target in targets if not target.exists()]
+
+    assert broken == []

@@ -38,7 +38,7 @@ VIOLATIONS_MAX = 50
 
 
 class Violation(NamedTuple):
-    """A broken invariant: its number in `tests/README.md`, and what was found where."""
+    """A broken invariant: its number in `docs/testing.md`, and what was found where."""
 
     invariant: str
     text: str

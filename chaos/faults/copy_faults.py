@@ -1,7 +1,7 @@
 """The loss of the last but one copy of the log, in each mode of `on_single_copy`.
 
 Room: faults that set the mode, take the standby away and look at what is promised then (rule 8 of
-`replication/README.md`); undone, the mode is "continue" again.
+`docs/replication.md`); undone, the mode is "continue" again.
 
 | mode  | promised once the standby is gone                                                      |
 |-------|----------------------------------------------------------------------------------------|

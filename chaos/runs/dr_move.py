@@ -184,7 +184,7 @@ async def _judge(
     summary.acknowledged_after = after.acknowledged_count
 
 
-# The operator's way back (cli/README.md): the node that led goes on as a data node, one of the old
+# Fail-back: the node that led goes on as a data node, one of the old
 # data nodes follows as dr, the old directories are set aside, and leadership is handed over.
 async def _fail_back(
     cluster: Cluster, checker: Checker, after: History, summary: DrSummary

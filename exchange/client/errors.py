@@ -15,7 +15,7 @@ market is none of these: it is an execution report (`OrderOutcome.is_rejected`).
       SeqNotAvailableError     the history does not reach back to the sequence number asked for
       ServerFaultError         the exchange failed on the request
 
-`reason` is `google.rpc.ErrorInfo.reason` (proto/SPEC.md lists them), or the name of the gRPC status
+`reason` is `google.rpc.ErrorInfo.reason` (docs/api.md lists them), or the name of the gRPC status
 where the answer carries none because no exchange made it.
 """
 
@@ -111,7 +111,7 @@ class OutcomeUnknownError(ClientError):
     """The command was sent and no answer came within the timeout.
 
     Repeat it with the same key. What get_order does not find may still be on its way:
-    proto/SPEC.md, section 3, says how to withdraw it for good.
+    docs/api.md says how to withdraw it for good.
 
     Attributes:
         key: `cl_ord_id` of the order command, or `request_id` of the operator's command.

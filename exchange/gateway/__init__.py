@@ -20,5 +20,5 @@
 | door                                              | where calls come in                        |
 | dispatch, call                                    | the one way on, and every answer but OK    |
 
-Everything runs on the event loop thread. What holds across messages is `proto/SPEC.md`.
+Everything runs on the event loop thread. What holds across messages is `docs/api.md`.
 """

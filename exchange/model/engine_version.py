@@ -2,7 +2,7 @@
 
 Room: one number. Two builds that have the same one make the same of every log; a data directory
 notes the one that it was written under, and nodes that differ in it do not replicate. When to raise
-it: README.md of this package.
+it: CONTRIBUTING.md.
 """
 
 from __future__ import annotations

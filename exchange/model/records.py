@@ -1,7 +1,7 @@
 """The tables: which bytes each command and event has. This is the format of the log.
 
 Room: one table for commands, one for events, keyed by kind; every kind has record version 1. A
-change here is a change of the log format: the steps stand in `exchange/model/README.md`. How a row
+change here is a change of the log format: the steps stand in `CONTRIBUTING.md`. How a row
 becomes bytes stands in `exchange.model.layout`.
 """
 

@@ -2,7 +2,7 @@
 
 Room: the tables, and nothing that acts on them. A word that is in no table is an error; a word that
 is here but that the engine has no meaning for is refused by name when the line is carried out.
-`tests/scenarios/README.md` says what each word means.
+`docs/scenarios.md` says what each word means.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`cli/README.md` has every verb with an example, and no example that is none."""
+"""The references match the code, and the commands in help and manual exist."""
 
 from __future__ import annotations
 
@@ -8,33 +8,10 @@ import shlex
 import click
 import pytest
 
-from cli.exchange import TABLE as EXCHANGE_TABLE
 from cli.exchange import main as exchange_main
-from cli.exctl import TABLE, main
+from cli.exctl import main
+from tests.reference_pages import PAGES, PROGRAMS, commands
 from tests.tidy_source import ROOT
-
-README = (ROOT / "cli" / "README.md").read_text("utf-8")
-EXAMPLES = re.findall(r"^\| [^|]+ \| `((?:exctl|exchange) [^`]+)` \|$", README, re.MULTILINE)
-
-
-def verbs() -> list[str]:
-    """`exctl phase set` and so on, in the order of the tables."""
-    found = []
-    for program, group, table in (
-        ("exctl", main, TABLE),
-        ("exchange", exchange_main, EXCHANGE_TABLE),
-    ):
-        for name in table:
-            command = group.get_command(click.Context(group), name)
-            found += _verbs_of(f"{program} {name}", command)
-    return found
-
-
-def _verbs_of(path: str, command: click.Command | None) -> list[str]:
-    if not isinstance(command, click.Group):
-        return [path]
-    inner = command.commands.items()
-    return [verb for name, found in inner for verb in _verbs_of(f"{path} {name}", found)]
 
 
 def looked_up(example: str) -> tuple[list[str], click.Command, list[str]]:
@@ -60,11 +37,32 @@ def verb_of(example: str) -> str:
     return " ".join(path)
 
 
-def test_every_verb_has_its_example_in_the_readme() -> None:
-    """An example that cannot be parsed fails too: options are renamed with their documents."""
-    documented = {verb_of(example) for example in EXAMPLES}
+@pytest.mark.parametrize("page", PAGES)
+def test_the_reference_is_current(page):
+    current = (ROOT / "docs" / page).read_text("utf-8") == PAGES[page]()
 
-    assert set(verbs()) - documented == set()
+    assert current, "run make docs"
+
+
+def test_every_verb_has_an_example_in_its_help():
+    """An example with an unknown option fails too."""
+    lacking = []
+    for program, group in PROGRAMS.items():
+        for context in commands(group, program):
+            if not isinstance(context.command, click.Group) and not context.command.hidden:
+                text = context.command.help.partition("Example")[2].replace("\\\n", " ")
+                lines = re.findall(
+                    rf"(?:^ *|: +)({program} .*?)(?: [|>#].*|  .*)?$", text, re.MULTILINE
+                )
+                found = [looked_up(line) for line in lines]
+                for _, command, words in found:
+                    command.make_parser(
+                        click.Context(command, **command.context_settings)
+                    ).parse_args(words)
+                if context.command not in [command for _, command, _ in found]:
+                    lacking.append(context.command_path)
+
+    assert lacking == []
 
 
 def test_the_commands_of_the_front_page_are_commands() -> None:

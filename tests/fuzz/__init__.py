@@ -1,1 +1,1 @@
-"""Comparing both engines for as long as one likes: `make fuzz`, see README.md."""
+"""Comparing both engines for as long as one likes: `make fuzz`."""

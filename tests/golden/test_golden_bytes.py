@@ -1,4 +1,4 @@
-"""Today's encoder gives the golden bytes; today's decoder reads every golden file (README.md)."""
+"""Today's encoder gives the golden bytes; today's decoder reads every golden file."""
 
 from __future__ import annotations
 

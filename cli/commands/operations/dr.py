@@ -74,7 +74,7 @@ def promote(app: App, reason: str, yes: bool) -> None:
 
     What the old primary acknowledged and the dr node has not is lost: the bound is printed first.
     Nodes of the old generation refuse to serve once they hear of it. A primary that is only cut off
-    takes orders beside the new one: see that it is off (cli/README.md, failing back).
+    takes orders beside the new one: see that it is off (docs/disaster-recovery.md).
 
     \b
     Example:
@@ -104,7 +104,7 @@ def promote(app: App, reason: str, yes: bool) -> None:
     app.output.record(done, {"log index": done.log_index, **register_cells(done.register)})
     warn(
         f"{told.node} has the only copy of the log. How the old nodes become copies of it, and how "
-        'they lead again: cli/README.md, "Losing a site, and failing back"; generation = '
+        "they lead again: docs/disaster-recovery.md; generation = "
         f"{done.register.generation}"
     )
 

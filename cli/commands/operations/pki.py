@@ -98,7 +98,7 @@ def renew(app: App, directory: Path, new: Path, days: int) -> None:
     """Make all identities in DIRECTORY once more, in the directory NEW, valid from now on.
 
     The authority keeps its key, so old and new certificates trust each other while the nodes take
-    over the new ones (cli/README.md, "Renewing certificates"). What was revoked stays so.
+    over the new ones (docs/operations.md). What was revoked stays so.
 
     \b
     Example:
@@ -119,7 +119,7 @@ def revoke(app: App, directory: Path, name: str) -> None:
     Put that list where each node's `tls.client_crl_file` says, and for the certificate of a node
     `cluster.tls.crl`. Running nodes take it over within seconds, refuse the certificate and cut off
     whoever uses it. For a new certificate of the same name remove NAME.pem and NAME.key, then issue
-    it (cli/README.md, "Renewing certificates").
+    it (docs/operations.md).
 
     \b
     Example:

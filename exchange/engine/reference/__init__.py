@@ -7,6 +7,7 @@
                                  every chapter: state in, events out (emitter)
 
 `state.py` holds everything, `canonical.py` gives it bytes, `queries.py` reads it; after each
-command and timer `triggers.py` does what it set in motion. `../README.md` tells which rule is
+command and timer `triggers.py` does what it set in motion. `docs/architecture.md` tells which rule
+is
 where.
 """

@@ -2,7 +2,7 @@
 
 Room: error -> (code, message, details). Every status carries `google.rpc.ErrorInfo` with a reason
 of the tables below and domain `lockstep.exchange`; `BadRequest` names the field at fault,
-`RetryInfo` says when to come back. The reasons are part of the API: proto/SPEC.md lists them, a
+`RetryInfo` says when to come back. The reasons are part of the API: docs/api.md lists them, a
 test compares. A refusal by the market is no error: it is a report (RULEBOOK R11, `reports.py`).
 """
 

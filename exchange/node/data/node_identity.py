@@ -2,7 +2,7 @@
 
 Room: names and encoding of these facts in the meta store; what they mean is `replication`. An
 incarnation belongs to a data directory: a new or wiped one gets another, so that nobody takes it
-for the copy that was there before (rule 3 of `replication/README.md`).
+for the copy that was there before (rule 3 of `docs/replication.md`).
 """
 
 from __future__ import annotations

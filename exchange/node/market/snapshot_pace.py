@@ -4,7 +4,7 @@ Room: counts what was applied since the last snapshot. It takes none itself.
 
 A snapshot holds all orders and names of the trading day. While the day goes on it is many times as
 large as the log that it stands for, and the native engine replays thousands of commands an entry
-sooner than it restores them (`exchange/README.md`, When a snapshot is taken). So by itself it takes
+sooner than it restores them (`docs/storage.md`). So by itself it takes
 one
 
 - when a busy day has ended, when little is left of it;

@@ -26,7 +26,7 @@ from exchange.gateway.translate.status import REASONS, answer, code_of_refusal
 from exchange.model.reject import RejectReason
 
 ROOT = Path(__file__).parents[3]
-SPEC = (ROOT / "proto" / "SPEC.md").read_text()
+SPEC = (ROOT / "docs" / "api.md").read_text()
 SERVICE_CONFIG = json.loads((ROOT / "proto" / "service_config.json").read_text())["methodConfig"]
 ROW = re.compile(r"^\| `([A-Z_]+)` \| ([A-Z_]+) \|", re.MULTILINE)
 

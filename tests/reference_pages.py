@@ -1,0 +1,86 @@
+"""Generate the CLI and configuration references from the code (`make docs`)."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import typing
+
+import click
+import msgspec
+
+from cli import exchange, exctl
+from exchange.config import NodeConfig
+from tests.tidy_source import ROOT
+
+PROGRAMS = {"exchange": exchange.main, "exctl": exctl.main}
+
+
+def commands(command, name, parent=None):
+    """Yield the context of a command and of every command below it."""
+    context = click.Context(command, parent, name)
+    yield context
+    if isinstance(command, click.Group):
+        for inner in command.list_commands(context):
+            yield from commands(command.get_command(context, inner), inner, context)
+
+
+def cli_page():
+    lines = ["# CLI reference", "", "Generated from `--help` by `make docs`."]
+    for program, group in PROGRAMS.items():
+        shared = {(tuple(param.opts), param.help) for param in group.params}
+        for context in commands(group, program):
+            command, parent = context.command, context.parent
+            if command.hidden:
+                continue
+            text = click.HelpFormatter(width=110)
+            command.format_usage(context, text)
+            command.format_help_text(context, text)
+            options = [
+                record
+                for param in command.params
+                if (record := param.get_help_record(context))
+                and not (parent and (tuple(param.opts), param.help) in shared)
+            ]
+            if options:
+                with text.section("Options"):
+                    text.write_dl(options)
+            level = "###" if parent and parent.parent else "##"
+            lines += ["", f"{level} {context.command_path}", "", "```", text.getvalue() + "```"]
+    return "\n".join(lines) + "\n"
+
+
+def _section(title, path, struct):
+    lines = ["", f"## {title}", "", "```", inspect.getdoc(struct), "```", ""]
+    lines += ["| Key | Default |", "|---|---|"]
+    nested = []
+    for field in msgspec.structs.fields(struct):
+        kinds = (field.type, *typing.get_args(field.type))
+        name = f"{path}.{field.encode_name}".lstrip(".")
+        if inner := next((kind for kind in kinds if hasattr(kind, "__struct_fields__")), None):
+            many = typing.get_origin(field.type) in {tuple, list}
+            nested += _section(f"`[[{name}]]`" if many else f"`[{name}]`", name, inner)
+        elif field.default in (None, msgspec.NODEFAULT):
+            lines.append(f"| `{field.encode_name}` | {'required' if field.required else 'unset'} |")
+        else:
+            value = json.dumps(msgspec.to_builtins(field.default))
+            lines.append(f"| `{field.encode_name}` | `{value}` |")
+    return lines + nested
+
+
+def configuration_page():
+    lines = [
+        "# Configuration reference",
+        "",
+        "Generated from the code by `make docs`. Files are TOML. Unknown keys are refused, and",
+        "relative paths start at the file's folder.",
+        *_section("node.toml", "", NodeConfig),
+    ]
+    return "\n".join(lines) + "\n"
+
+
+PAGES = {"cli.md": cli_page, "configuration.md": configuration_page}
+
+if __name__ == "__main__":
+    for page, generate in PAGES.items():
+        (ROOT / "docs" / page).write_text(generate(), encoding="utf-8")
