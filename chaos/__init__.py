@@ -1,5 +1,5 @@
-"""Faults on purpose: process, network, disk and clock faults against running nodes.
+"""Fault injection: process, network, disk and clock faults against running nodes.
 
-Starts the exchange's own processes, loads them, injures them, and checks the history that the
-clients saw against the journal. Traffic never leaves the machine.
+Starts and loads nodes, injects faults, and checks the clients' history against the journal. Traffic
+never leaves the machine.
 """

@@ -1,7 +1,6 @@
 """`python -m chaos` (`make chaos`): break the exchange on purpose, check what must hold.
 
-Room: arguments, the order of runs and the exit status: 0 if nothing was violated, 1 if something
-was; then the directory of that run is kept and named. Results go to `var/chaos/latest.json`.
+Exits with 1 on a violation and keeps that run's directory. Results go to `var/chaos/latest.json`.
 
     python -m chaos                              every kind of run; failovers 50 times each
     python -m chaos cluster --faults 200         any fault, drawn by weight

@@ -16,9 +16,8 @@ Imports point one way:
 
     errors ◀ model ◀ engine ◀ {sequencer, feeds, ledger} ◀ gateway ◀ market ◀ node
 
-``storage`` and ``replication`` know bytes and indexes, never orders. Put together they are in
-``node.py``, ``cluster`` and ``node/market/host.py`` only. ``tests/test_tidy_imports.py`` enforces
-it.
+``storage`` and ``replication`` handle bytes and indexes, never orders. ``exchange.node`` composes
+them. ``tests/test_tidy_imports.py`` enforces the layers.
 
 Invariants: nothing is acknowledged or published before its entry is committed and applied; no one
 calls backwards against the arrows: the way back to a client is always an event.

@@ -1,6 +1,4 @@
-"""The errors of the exchange, split by whose fault they are.
-
-Room: exception types only; this module imports nothing of ours and does nothing.
+"""The exchange's exceptions, by who is at fault.
 
     ExchangeError
       ClientFault            the caller sent something that cannot be carried out as sent

@@ -1,8 +1,4 @@
-"""The register as a node sees it that has no vote: not at all.
-
-Room: DR and its like. They follow whoever leads by epoch and generation, never decide, and so need
-no register; every change they could ask for is refused.
-"""
+"""The register of a non-voting node, which refuses every change."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What the machine asks for and must not wait for: reads of the journal, changes of the register.
+"""Run journal reads and register updates on background threads.
 
-Room: two threads that do one thing after another and report back as inputs of the machine. A fault
-of the disk stops the node; a register that does not answer is an unknown outcome.
+Results return as inputs of the replica. A disk fault stops the node; a register timeout is an
+unknown outcome.
 """
 
 from __future__ import annotations

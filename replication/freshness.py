@@ -1,7 +1,7 @@
-"""Until when a follower has everything that was committed.
+"""Track the staleness of a follower's reads.
 
-Room: the age of what is read on a follower. Under a steady load the primary is always some entries
-ahead, so a follower that only asks whether it is level would seem to be minutes behind.
+Under load a follower is never exactly level, so this records when the primary was where the
+follower is now.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The machine `Replica` behind its lock: inputs go in, effects come out in order.
-
-Room: one line for every effect (`effects.py` has the duties). What takes time is done elsewhere; no
-rule of the protocol is here.
+"""Run the `Replica` under a lock and perform its effects in order.
 
     input ──▶ lock ─▶ Replica ─▶ effects ─▶ links, log writer, errands, register, hooks
 

@@ -1,7 +1,4 @@
-"""Who the shell of the replication tells: what must be durable, what others must know, what ends.
-
-Room: the hooks that the composition root fills, and the two errors of the shell.
-"""
+"""Callbacks and errors of the replication shell."""
 
 from __future__ import annotations
 

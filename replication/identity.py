@@ -1,8 +1,8 @@
-"""Who a node is, and who the others are: the fixed facts of one run.
+"""The identity of a node and its peers.
 
-Room: values only. Incarnation belongs to a data directory (a new or wiped one has another), boot id
-to one start of the process. Nothing here changes while a node runs, but the generation, which an
-operator's promotion of DR raises (`Identity.of_generation`).
+Incarnation belongs to a data directory (a new or wiped one has another), boot id to one start of
+the process. Nothing here changes while a node runs, but the generation, which an operator's
+promotion of DR raises (`Identity.of_generation`).
 """
 
 from __future__ import annotations

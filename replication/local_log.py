@@ -1,7 +1,7 @@
 """The log of a cluster of one node: what is durable here is committed.
 
-Room: the one-node implementation of the port that the exchange sees
-(`exchange/sequencer/ports.py`); `replicator.py` is the other. No thread of its own.
+The one-node implementation of the port that the exchange sees (`exchange/sequencer/ports.py`);
+`replicator.py` is the other. No thread of its own.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""How one node stands in the replication, and what it needs from the entries on its disk.
-
-Room: the `LogView` value, the names of the roles and the `EntryJournal` port, which `storage`
-fulfils. No thread and no decision.
-"""
+"""A node's replication role (`LogView`) and the `EntryJournal` protocol."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """The one writer of the log on a node: appends of a follower, cuts, snapshots, in order.
 
-Room: one thread and its queue. A primary's own entries are written by the thread that drafts them
-(`hold`), never at the same time as anything here. Waiting appends are joined: one flush for all of
-them. A fault is told once and ends the writer: after a failed flush nothing is written any more.
+A primary's own entries are written by the thread that drafts them (`hold`), never at the same time
+as anything here. Waiting appends are joined: one flush for all of them. A fault is reported once
+and ends the writer: after a failed flush nothing is written any more.
 
 Small appends that nothing waits before are written by the thread that received them (`attend`),
 which saves the wake-up of another one on the way to the acknowledgement.

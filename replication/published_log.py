@@ -1,7 +1,7 @@
 """What a node publishes of its log, for whoever applies the entries.
 
-Room: the figures of the port `ReplicatedLog` that anybody reads without a lock, and who is told
-when they change, at once or a little later. What they are is the machine's answer.
+The figures of the port `ReplicatedLog` that anybody reads without a lock, and who is told when they
+change, at once or a little later. What they are is the machine's answer.
 
 | what is committed       | the engine hears of it                                              |
 |-------------------------|---------------------------------------------------------------------|

@@ -1,6 +1,6 @@
 """The consensus register: one small value that says who leads.
 
-Room: the value, the port and the register of one node. The only command is
+The value, the port and the register of one node. The only command is
 `compare_and_set(expected_version, new)`; a takeover and a shrink race on one version number and
 exactly one wins. One-node mode is the same code with a register of one, kept in the node's own
 durable meta store.

@@ -1,7 +1,7 @@
 """The shell of one node's replication: threads, sockets and disk around the machine `Replica`.
 
-Room: who gives the machine its inputs, and when: the exchange, operators, links, the clock. What
-comes of them is in `guarded_replica.py`. Fulfils the port that the exchange sees
+Who gives the machine its inputs, and when: the exchange, operators, links, the clock. What comes of
+them is in `guarded_replica.py`. Implements the port that the exchange sees
 (`exchange/sequencer/ports.py`), as `local_log.py` does for a single node.
 
     link threads, ticker, register ──▶ GuardedReplica

@@ -1,9 +1,4 @@
-"""What replication needs from the snapshots of a node: chunks to give away, and to take in.
-
-Room: the port that `exchange/node/cluster/snapshot_exchange.py` fulfils; bytes and indexes only.
-The
-manifest says what the chunks must give; it is opaque to the protocol.
-"""
+"""The snapshot transfer protocol that a node implements. Manifests are opaque here."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Running a module of this package in a process of its own.
 
-Room: the environment in which a child finds this very package, wherever it is started. Start it
-with `-P`: the working directory may hold a `storage` of its own, which is not this one.
+The environment in which a child finds this very package, wherever it is started. Start it with
+`-P`: the working directory may hold a `storage` of its own, which is not this one.
 """
 
 from __future__ import annotations

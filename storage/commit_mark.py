@@ -1,11 +1,11 @@
 """The commit mark: which commit is the newest, kept beside LMDB's own file.
 
-Room: one small file per environment, written after each commit and compared at each start.
-Why: LMDB keeps its two last commits in two meta pages and uses the one with the higher id. If a
-damaged byte lowers the newer id or raises the older one, or a disk forgets a flush it has
-confirmed, LMDB takes the commit before, in which nothing is wrong except that an acknowledged
-entry is gone. The mark knows. It is written (not flushed) after the commit is durable, so it is
-never ahead of the disk: a mark that is behind proves nothing, one that is ahead proves a loss.
+One small file per environment, written after each commit and compared at each start. Why: LMDB
+keeps its two last commits in two meta pages and uses the one with the higher id. If a damaged byte
+lowers the newer id or raises the older one, or a disk forgets a flush it has confirmed, LMDB takes
+the commit before, in which nothing is wrong except that an acknowledged entry is gone. The mark
+knows. It is written (not flushed) after the commit is durable, so it is never ahead of the disk: a
+mark that is behind proves nothing, one that is ahead proves a loss.
 
     offset  size  type   field (little-endian)
     0       8     bytes  b"LSMARK1" 0x00

@@ -1,8 +1,7 @@
-"""Room on the disk: how much is free, and some that is kept for the day on which nothing is.
+"""Free disk space, and the ballast file that lets a node start on a full disk.
 
-Room: one file of a data directory, `ballast`. A start writes before anything can be archived or
-deleted, and a full disk has no room for that. So whoever opens the directory throws the ballast off
-where less is free than it holds; a node that starts with plenty takes it in.
+The ballast is deleted on opening if less than its size is free, and recreated when space is
+plentiful.
 """
 
 from __future__ import annotations

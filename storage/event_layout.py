@@ -1,7 +1,7 @@
 """What an event batch is and how it is laid out; both event stores use it.
 
-Room: values and pure functions. A batch is an opaque payload with the range of event sequences in
-it, and the index records by which queries find it. Everything here is derived from the log.
+A batch is an opaque payload with the range of event sequences in it, and the index records by which
+queries find it. Everything here is derived from the log.
 
 Batch body (little-endian; sealed under u64 first_seq in `events`)
 

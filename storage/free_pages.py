@@ -1,9 +1,9 @@
 """Gives the free pages of an LMDB file back to the disk, in place.
 
-Room: LMDB uses the pages of deleted records again, but its file never gets shorter; so a disk that
-is full stays full, however much is deleted. A copy without free pages (`mdb_copy -c`) would need
-room for all that is left. Here the free pages become holes of the file instead: it keeps its
-length, and the blocks beneath them are the disk's again. LMDB never reads a free page.
+LMDB uses the pages of deleted records again, but its file never gets shorter; so a disk that is
+full stays full, however much is deleted. A copy without free pages (`mdb_copy -c`) would need room
+for all that is left. Here the free pages become holes of the file instead: it keeps its length, and
+the blocks beneath them are the disk's again. LMDB never reads a free page.
 
 The list of free pages is a tree of its own in the file (key: u64 commit that freed them; value: u64
 count, then page numbers), read here without LMDB, which does not tell. Pages that the newest commit

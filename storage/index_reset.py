@@ -1,6 +1,6 @@
-"""Begin the index anew: a way out when derived data is damaged or does not fit the log.
+"""Reset a damaged index so that it is rebuilt from the log.
 
-Room: sets the index environment aside, whole, and puts an empty one in its place. Everything in it
+Sets the index environment aside, whole, and puts an empty one in its place. Everything in it
 (snapshots, event batches, index records) is derived: the next start replays the log from its first
 entry and makes it again. That needs a log which still begins at entry 1, so this is checked first.
 Nothing is deleted.

@@ -1,7 +1,7 @@
 """The lock of a data directory: one process writes, others are refused by name.
 
-Room: one file `lock` that holds the pid of the holder, and `flock` on it. The kernel drops the
-lock when the process ends, however it ends; the file stays. Offline readers do not take it.
+One file `lock` that holds the pid of the holder, and `flock` on it. The kernel drops the lock when
+the process ends, however it ends; the file stays. Offline readers do not take it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""In-memory twins of the snapshot and the event store; the same calls, bounds and errors.
-
-Room: no durability and nothing to corrupt, so nothing is ever refused. See `storage.memory`.
-"""
+"""In-memory twins of the snapshot and the event store; the same calls, bounds and errors."""
 
 from __future__ import annotations
 

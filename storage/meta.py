@@ -1,7 +1,7 @@
 """Small durable facts of a node: identity, generation, promised epoch and their like.
 
-Room: named byte values in the log environment, each sealed with a CRC32C that also covers its
-name. It must not know what they mean. Threads: `put_many` belongs to the log's writer thread.
+Named byte values in the log environment, each sealed with a CRC32C that also covers its name. It
+must not know what they mean. Threads: `put_many` belongs to the log's writer thread.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The two meta pages of an LMDB file, read without LMDB, before LMDB is trusted with the file.
 
-Room: a small reader of `data.mdb` with plain reads; it never maps the file, so no damaged byte
-can crash the process. It must not write. LMDB keeps no checksums of its own pages, and walks
-page numbers of a damaged file straight into unmapped memory, so structure is checked here first.
+A small reader of `data.mdb` with plain reads; it never maps the file, so no damaged byte can crash
+the process. It must not write. LMDB keeps no checksums of its own pages, and walks page numbers of
+a damaged file straight into unmapped memory, so structure is checked here first.
 
 LMDB 0.9 file, 64-bit, byte order of the host: two meta pages of `psize` bytes each
 

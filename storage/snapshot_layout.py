@@ -1,7 +1,7 @@
 """What a snapshot is and how its manifest is laid out; both snapshot stores use it.
 
-Room: values and pure functions. A snapshot is a payload (opaque bytes) with the log position it
-belongs to. The manifest is written last: a snapshot without one does not exist.
+A snapshot is a payload (opaque bytes) with the log position it belongs to. The manifest is written
+last: a snapshot without one does not exist.
 
 Manifest body (little-endian; sealed under u64 log_index in `snapshots`)
 

@@ -1,6 +1,6 @@
 """The write-ahead log: where short appends are durable first, with one flush instead of two.
 
-Room: one file of fixed size beside LMDB's. It holds what the journal has not yet put into LMDB
+One file of fixed size beside LMDB's. It holds what the journal has not yet put into LMDB
 (`storage.journal`) and knows frames, not entries. It has two halves: when one is full, a new lap
 begins in the other, whose frames must be elsewhere by then. So the lap before may still be needed.
 

@@ -1,7 +1,7 @@
 """Dark orders and rules in few words, for tests of the dark book.
 
-Room: making commands. Instrument 1 is `recorder.ABC` with a block of 100; the lit market of `m3`
-has its midpoint at 1000 unless a test moves it.
+Instrument 1 is `recorder.ABC` with a block of 100; the lit market of `m3` has its midpoint at 1000
+unless a test moves it.
 """
 
 from __future__ import annotations

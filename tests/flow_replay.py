@@ -1,7 +1,7 @@
 """The tape of `real_flow.py` over the public API: set up, replayed, and the market read back.
 
-Room: an order session and queries. The session goes on by itself when the node is restarted: it
-repeats what is unanswered under the same cl_ord_ids.
+The session goes on by itself when the node is restarted: it repeats what is unanswered under the
+same cl_ord_ids.
 """
 
 from __future__ import annotations

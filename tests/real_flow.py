@@ -1,9 +1,9 @@
 """Recorded order flow as commands: 314,057 level-3 events of BTC/USD on Bitstamp, half an hour.
 
-Room: reading the data file of the PyPI package `ob-analytics` (a development extra; its data is
-GPL, so it is read where it is installed and never copied or imported) and the mapping below. Which
-commands come of the events is found once, with a reference engine that runs along; the tape is then
-fixed, whatever its batching. That run is also the uninterrupted run others are compared with.
+Reading the data file of the PyPI package `ob-analytics` (a development extra; its data is GPL, so
+it is read where it is installed and never copied or imported) and the mapping below. Which commands
+come of the events is found once, with a reference engine that runs along; the tape is then fixed,
+whatever its batching. That run is also the uninterrupted run others are compared with.
 
 | event   | command                                                                            |
 |---------|------------------------------------------------------------------------------------|

@@ -1,6 +1,6 @@
 """An engine with its log, and events told in one line each, for tests of the engine.
 
-Room: sending commands the way the sequencer does (one entry, one time) and reading events the way a
+Sending commands the way the sequencer does (one entry, one time) and reading events the way a
 person does. It knows no rule of the market and keeps every entry, so that a run can be replayed.
 """
 

@@ -1,7 +1,7 @@
 """A recorder with the operator's desk for money and limits, for tests of R8 and R9.
 
-Room: shorthand for risk commands and for reading money back. One unit of money here is one unit of
-ABC at a price of 1, which is 10**9 cash units: `UNIT`.
+Shorthand for risk commands and for reading money back. One unit of money here is one unit of ABC at
+a price of 1, which is 10**9 cash units: `UNIT`.
 """
 
 from __future__ import annotations

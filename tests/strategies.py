@@ -1,8 +1,8 @@
 """All Hypothesis strategies for commands: small worlds, where ids meet, and wild ones.
 
-Room: generation only. The small world has three members (ids 1-3, accounts the same), two
-instruments (1, 2) with tick 10 and lot 5 and few prices, so that orders meet; wild values lie
-anywhere in their field. Names of orders come from a short list, so that they repeat and collide.
+The small world has three members (ids 1-3, accounts the same), two instruments (1, 2) with tick 10
+and lot 5 and few prices, so that orders meet; wild values lie anywhere in their field. Names of
+orders come from a short list, so that they repeat and collide.
 """
 
 from __future__ import annotations

@@ -1,18 +1,15 @@
-"""Holds what clients saw against an independent replay of the journal.
+"""Check the clients' history against an independent replay of the journal.
 
-Room: judges; starts nothing and talks to no one. The replay is an engine of its own, fed with every
-entry from genesis, and the folds of this package; nothing of the node's state is believed.
+The replay uses its own engine from the first entry and trusts none of the node's state.
 
-| checked                                                                    | invariant |
-|----------------------------------------------------------------------------|-----------|
-| an acknowledged command is in the log, with the result it was given        | I1        |
-| a command takes effect once, however often it was sent                     | I2        |
-| a repeat is answered with the original outcome and order                   | I2        |
-| digest of the node = digest of the replay, at the same log index           | I3        |
-| log index and event seq go up by one; epochs and time never go back        | I5        |
-| what a stream of executions told = the member's events, all, in order      | I8        |
-| quantities, positions, live orders and the fed book add up; never crossed  | I9        |
-| every command has an outcome in the end                                    | I12       |
+| checked | invariant |
+|----------------------------------------------------------------------------|-----------| | an
+acknowledged command is in the log, with the result it was given | I1 | | a command takes effect
+once, however often it was sent | I2 | | a retry is answered with the original outcome and order |
+I2 | | digest of the node = digest of the replay, at the same log index | I3 | | log index and event
+seq go up by one; epochs and time never go back | I5 | | what a stream of executions told = the
+member's events, all, in order | I8 | | quantities, positions, live orders and the fed book add up;
+never crossed | I9 | | every command has an outcome in the end | I12 |
 """
 
 from __future__ import annotations

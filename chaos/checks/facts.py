@@ -1,9 +1,7 @@
-"""What a report says that may never change, and the same facts read from the events of the log.
+"""The immutable facts of an execution report, read from a client's report or from log events.
 
-Room: `Fact`, and the two ways to one: from a report that a client got, and from an event that an
-independent replay gave. The second is written anew here and shares no code with the gateway, so a
-fault of the gateway's translation shows as a difference. Time and names are left out: the first is
-the log's, the second follows from the ids.
+Shares no code with the gateway, so a translation bug shows as a difference. Times and names are
+left out.
 """
 
 from __future__ import annotations

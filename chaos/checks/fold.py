@@ -1,9 +1,7 @@
-"""A second bookkeeping of the market, made from events alone: orders, positions, displayed book.
+"""Rebuild orders, positions and the displayed book from events, to check invariant I9.
 
-Room: finds where events do not add up (invariant I9). It matches nothing and knows no rule of
-priority: quantities and money only. A bust or correction (R9.4) moves positions back; the orders of
-the trade keep what they say. Three counts of the same book are held against each other: the
-sum of the live orders, the `LevelChanged` events, and (by the caller) the engine's own depth.
+Checks quantities and money, not priority. The live orders, the `LevelChanged` events and the
+engine's depth must describe the same book.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""What clients saw: every command they sent, and what became of it as far as they know.
+"""The clients' history: every command sent and its known outcome.
 
-Room: the record that the checker holds against the log. It judges nothing. A command is named by
-(member, cl_ord_id), its idempotency key; sending it again is another attempt of the same command.
+Commands are keyed by (member, cl_ord_id); a retry is another attempt of the same command.
 
     SENT ──answer──▶ ACKNOWLEDGED        SENT ──connection lost──▶ UNKNOWN ──resent──▶ SENT
     SENT ──never reached the log, the server says so──▶ REFUSED (may be sent again)

@@ -1,7 +1,6 @@
 """The journal of a data directory, read from outside while a node may be writing it.
 
-Room: entries and nothing else. Read-only: another process owns the directory, or it was killed.
-Every entry's CRC, index and place in the digest chain are checked on the way.
+Read-only. Checks each entry's CRC, index and chain digest.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Many commands quickly: order sessions with a thousand commands a message, day after day.
+"""Bulk load for measurements: a thousand commands per message, with no history.
 
-Room: a load that fills logs, for runs that measure; it keeps no history. Nothing is left resting,
-and a trading day ends after each call, so that what a day remembers stays bounded.
+Leaves no resting orders and ends the trading day after each call, to bound the state.
 """
 
 from __future__ import annotations

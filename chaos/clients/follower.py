@@ -1,8 +1,4 @@
-"""A subscriber of one member's executions who stays through everything.
-
-Room: one subscription of the public client, which resumes by itself after each lost connection, and
-the facts it told, in order. The checker says whether they are all, and each once.
-"""
+"""An execution subscriber that resumes through faults and records what it received."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
 """Clients under load: traders that enter, cancel and replace orders, and remember what they saw.
 
-Room: what traders do and what of it goes into the history. All of it is drawn from the trader's
-seed; when things happen is not. Half of the traders hold an order session with many commands a
-message, which repeats what is unanswered by itself; the others send single commands with a short
-timeout and repeat those of unknown outcome themselves, under the same cl_ord_id.
+Actions come from the trader's seed; timing does not. Half the traders use order sessions. The
+others send single commands with a short timeout and retry under the same cl_ord_id.
 """
 
 from __future__ import annotations

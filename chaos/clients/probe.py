@@ -1,7 +1,6 @@
-"""How long clients wait for a new primary: an order after the other, with the time of each answer.
+"""Measure failover time as clients see it.
 
-Room: the measure of a failover, as a client sees it: from the last answer of the old leadership to
-the first of the new one. Several probes at once, so that the last old answer is a late one.
+It runs from the old primary's last answer to the new one's first, over several concurrent probes.
 """
 
 from __future__ import annotations

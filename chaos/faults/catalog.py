@@ -1,10 +1,4 @@
-"""What is done to a cluster: one fault a function, named, with what it must lead to and its undo.
-
-Room: the table of faults, and those of processes and links; the others are in `disk_faults.py`,
-`clock_faults.py`, `copy_faults.py`, `retention_faults.py`, `twin_faults.py` and
-`namespace_faults.py`. A fault knows processes and network, no order. Each leaves the cluster able
-to get whole again once undone.
-"""
+"""The catalog of cluster faults, with the process and link faults themselves."""
 
 from __future__ import annotations
 

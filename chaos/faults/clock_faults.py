@@ -1,9 +1,7 @@
 """Wall clocks that jump by an hour on a node that runs, by the shim (`shim.py`); no root.
 
-Room: these faults, and what must hold besides the judge's invariants (I5: the log's time never goes
-back): nobody loses leadership over a wall clock, and clients are served at every hour. All that the
-node reads jumps, gRPC included; a jump of the stamps alone, on a primary that is then killed, are
-`clock_forward` and `clock_back` in `faults.py`.
+Log time must not go back (I5), leadership must not change, and clients must be served. Every clock
+read in the process jumps; `catalog.py` has faults that shift only the timestamps.
 """
 
 from __future__ import annotations

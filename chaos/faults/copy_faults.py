@@ -1,7 +1,6 @@
-"""The loss of the last but one copy of the log, in each mode of `on_single_copy`.
+"""Lose the second copy of the log in each mode of `on_single_copy`.
 
-Room: faults that set the mode, take the standby away and look at what is promised then (rule 8 of
-`docs/replication.md`); undone, the mode is "continue" again.
+Checks rule 8 of `docs/replication.md`, then restores the mode "continue".
 
 | mode  | promised once the standby is gone                                                      |
 |-------|----------------------------------------------------------------------------------------|

@@ -1,6 +1,6 @@
-"""Disks that are slow, hang, fail or fill up beneath a node that runs, and what must be seen of it.
+"""Slow, hung, failing and full disks under a running node.
 
-Room: faults by the shim (`shim.py`); no root. What holds besides the judge's invariants:
+Uses the shim, so it needs no root. Expected behaviour:
 
 | disk of | slow: 300 ms a flush | hangs                   | fails (EIO), full (ENOSPC)   |
 |---------|----------------------|-------------------------|------------------------------|

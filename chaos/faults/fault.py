@@ -1,8 +1,4 @@
-"""What a fault is: something done to a cluster, its undo, and what must be seen meanwhile.
-
-Room: the values that faults are made of and what they look at; the faults themselves are in
-`faults.py` and the files that it names.
-"""
+"""The definition of a fault: an action, its undo and the expected behaviour meanwhile."""
 
 from __future__ import annotations
 

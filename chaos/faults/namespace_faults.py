@@ -1,7 +1,6 @@
-"""What only namespaces allow: a node that nobody reaches, lost packets, disks that are full.
+"""Faults that need namespaces and root: isolation, packet loss and full disks.
 
-Room: faults that need root (`namespaces.py`, `namespace_site.py`). A partition there drops packets:
-connections find out by their own timers, and what was under way is lost, not late.
+Partitions drop packets here, where the relay only delays them.
 """
 
 from __future__ import annotations

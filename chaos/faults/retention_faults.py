@@ -1,8 +1,4 @@
-"""Nodes that come back to a log whose beginning is gone: they lack what no other node keeps.
-
-Room: faults of a cluster that prunes its log (`[retention]`), often. Each holds a node down until
-the primary's log begins after that node's ends, so that only a snapshot brings it back.
-"""
+"""Keep a node down until its missing entries are pruned, so that it needs a snapshot."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""A second node under the name of one that runs: with an empty directory, or with a copy.
+"""Start a duplicate of a running node, with an empty or a copied directory.
 
-Room: what happens when a machine is cloned, or an old one is started again beside its successor.
-The twin has the name, the certificate and the keys; only its addresses are others. It must not
-count: who leads and who is in sync stay as they are, clients are served, and somebody names it.
+It has the same name and certificate. It must be refused and reported, without affecting the
+cluster.
 """
 
 from __future__ import annotations

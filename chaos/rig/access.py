@@ -1,8 +1,4 @@
-"""How the clients of a run prove who they are: by open metadata on the loopback, by tokens and TLS.
-
-Room: one value that makes clients of either kind; everything in a run that calls the API gets its
-clients here. A run's tokens are its own, drawn when it is laid out.
-"""
+"""Create the clients of a run: open authentication on loopback, otherwise tokens and TLS."""
 
 from __future__ import annotations
 

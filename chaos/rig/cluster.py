@@ -1,8 +1,4 @@
-"""A cluster of processes: laid out, started, looked at; single nodes are killed and come back.
-
-Room: the four processes and where they are. They are configured as `exchange up` does it, with the
-links between them led over `network.py` where a run wants to bend it.
-"""
+"""Start, inspect, kill and restart a cluster of processes configured as by `exchange up`."""
 
 from __future__ import annotations
 

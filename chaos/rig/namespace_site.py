@@ -1,8 +1,7 @@
 """A cluster in network namespaces: nodes reachable from outside, each on a disk of its own.
 
-Room: laying it out and giving it back. No address is a loopback, so the nodes want what they want
-anywhere: TLS on the API and bearer tokens. A node's directory is a small tmpfs, so that a disk can
-really be full; when the site is left its content is copied to where it was mounted.
+The API uses TLS and tokens. Each node's directory is a small tmpfs that can fill up; its content is
+copied to the mount point at the end.
 """
 
 from __future__ import annotations

@@ -1,11 +1,8 @@
 """A network of its own for each node: namespaces on a bridge, whose packets are really dropped.
 
-Room: namespaces, their interfaces and the rules in them; needs root, `ip` and `nft` (and `tc` for
-narrow links). Nodes are reached at addresses of 198.18.0.0/15, which nobody routes (RFC 2544); the
-run's clients sit at the bridge. Rules drop what comes in from whom a node shall not hear, so a
-partition may be of one direction; clients are dropped only by `cut_off`. Everything is named after
-the run's process and taken away by `close`; what a run that was killed left behind is taken away by
-the next one.
+Needs root, `ip` and `nft` (and `tc` for rate limits). Nodes use 198.18.0.0/15 (RFC 2544) and
+clients sit on the bridge. Rules drop incoming packets, so a partition can be one-way. `close`
+removes everything, and the next run cleans up after a killed one.
 
     root namespace: clients ── bridge 198.18.K.1 ──┬── n1 198.18.K.11
                                                    ├── n2 198.18.K.12  ...

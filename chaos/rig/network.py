@@ -1,8 +1,6 @@
-"""The network between the nodes of a cluster, as chaos bends it: partitions and delays.
+"""Partitions and delays between nodes, through a relay that needs no root.
 
-Room: the words for what is done to it, and the network that needs no root: a relay process. Of two
-nodes the one whose name sorts first dials the other (`replication/links`), so one port per pair
-is enough. The network whose packets are really dropped is in `namespaces.py`.
+The node whose name sorts first dials, so one port per pair is enough.
 """
 
 from __future__ import annotations

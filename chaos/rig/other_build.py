@@ -1,7 +1,4 @@
-"""A node of another build: `python -m chaos.rig.other_build CONFIG` runs it with another version.
-
-Room: the version that the node tells its peers; everything else is this build.
-"""
+"""Run a node that reports another version: `python -m chaos.rig.other_build CONFIG`."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""One node as a process of its own: configured, started, killed, waited for.
-
-Room: the process and its files; it knows no order. Only processes started here are ever signalled,
-by their pid. The node is started as an operator starts it: `exchange serve --config node.toml`.
-"""
+"""Run one node with `exchange serve`, and signal it by its pid."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""A node that looks every moment what may go of its log: `python -m chaos.rig.pruned_node CONFIG`.
-
-Room: how often it looks; a production node does once a minute, which no run waits for.
-"""
+"""Run a node that prunes its log very often: `python -m chaos.rig.pruned_node CONFIG`."""
 
 from __future__ import annotations
 

@@ -1,10 +1,7 @@
-"""A TCP relay between the nodes of a cluster: what the network between them does, without root.
+"""A TCP relay that forwards, holds or delays the traffic between nodes.
 
-Room: a process of its own (`python -m chaos.rig.relay`), so that what chaos itself computes does
-not
-slow the nodes' links down. One listening port per pair of nodes; bytes are carried, held or delayed
-per direction. Bytes that are held are not lost: as with TCP on a broken network they come when it
-heals, unless the connection was given up meanwhile.
+It is a separate process, so the checker's work does not slow the links. Held bytes arrive when the
+partition heals, unless the connection was closed.
 
 stdin, one JSON object a line, each answered with a line on stdout once it holds:
 

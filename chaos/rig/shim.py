@@ -1,8 +1,7 @@
-"""A bad disk and a wrong clock for a node that runs: the shim beneath it, and the levers on it.
+"""Build and control the LD_PRELOAD shim that injects disk and clock faults.
 
-Room: building `shim.cpp` with the machine's C++ compiler, the environment that loads it into a
-process, and the page of memory that says what it does (layout in `shim.cpp`). No root. Without a
-compiler there is no shim, and `missing()` says why; what needs it is then left out, with that text.
+`shim.cpp` defines the shared control page. Without a compiler, `missing()` gives the reason to
+skip.
 """
 
 from __future__ import annotations

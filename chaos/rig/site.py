@@ -1,8 +1,4 @@
-"""Where a cluster of a run lives: its nodes and addresses, the links between them, the way in.
-
-Room: the value, and the usual site: four processes on the loopback, their links led over a relay
-where a run wants to bend them. The other one is `namespace_site.py`.
-"""
+"""The addresses, links and credentials of a cluster under test; loopback by default."""
 
 from __future__ import annotations
 

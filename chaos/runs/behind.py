@@ -1,10 +1,7 @@
 """A standby that is millions of commands behind: how long until it is in sync again.
 
-Room: one run and its measure. The standby is stopped, the others go on; the primary takes so many
-commands over order sessions of its public API, and ends its trading day now and then, as a market
-round the clock should (a day's order ids are remembered until it ends). Then the standby starts,
-while clients go on with single orders. Within GOAL_S it must be in sync and have applied what the
-primary has, with the same digests, and clients must have been served meanwhile.
+The standby is stopped during a bulk load, then started while clients trade. It must catch up within
+GOAL_S with equal digests, and clients must be served meanwhile.
 """
 
 from __future__ import annotations

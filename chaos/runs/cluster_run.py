@@ -1,7 +1,6 @@
-"""Faults in a cluster of real processes, under load, one after the other; then the judge.
+"""Inject faults into a loaded cluster, one per round, and check the history.
 
-Room: the rounds. A fault is injected, the clients' wait for a new primary is measured, the fault is
-undone, the cluster gets whole, and what the clients know is held against a replay of the log.
+Each round injects a fault, measures failover, undoes it, waits for recovery and replays the log.
 
 Hypothesis: whatever was acknowledged is in every later log, once, with its result; at most one node
 acknowledges in an epoch; all nodes have the same events and state at the same index (I1 to I5,

@@ -1,13 +1,10 @@
 """The dr node takes over: a site is lost, another generation begins, the old nodes come back.
 
-Room: two events in one run, because the second needs the first. CME, 27 November 2025: the other
-site was not used; here it is promoted and measured. NYSE, 24 January 2023: a recovery system that
-had been left running told the primary an old day's state; here nodes of the old generation come
-back, with everything they know, and nothing of it may be heard.
+Modelled on CME (27 November 2025: the other site was not used) and NYSE (24 January 2023: a
+recovery system supplied stale state).
 
-Held against: what the dr node acknowledged is in its log, once; what the old primary acknowledged
-is lost at most up to the bound that was printed; nobody of the old generation leads or answers;
-failing back, as the documents say it is done, loses nothing more.
+Checks that the loss stays within the printed bound, that no old node leads or answers, and that
+failing back loses nothing more.
 """
 
 from __future__ import annotations

@@ -1,6 +1,4 @@
-"""kill -9 at any moment, under load, again and again; after each restart everything must be there.
-
-Room: the rounds. What is killed is a process of our own, what is checked is `checker.py`'s.
+"""Repeatedly kill -9 a loaded node and check its recovery.
 
 Hypothesis: whatever was acknowledged is durable and replays to the same state; whatever was not has
 one outcome once it is sent again (I1 to I3, I5, I7 to I9). Blast radius: one node process

@@ -1,8 +1,4 @@
-"""What runs found, for people and as `var/chaos/latest.json`.
-
-Room: tables, percentiles and the file; it judges nothing. The file keeps one object per kind of
-run, so that a run of one kind does not wipe what another kind found before.
-"""
+"""Print results and merge them into `var/chaos/latest.json`, one object per kind of run."""
 
 from __future__ import annotations
 

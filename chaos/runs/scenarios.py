@@ -1,9 +1,4 @@
-"""Failures of real exchanges, done to ours by name.
-
-Room: one scenario per event: what happened there, what is done here, what must hold besides the
-judge's invariants. They run as rounds of `cluster_run.py`; those that end a generation are in
-`dr_move.py`.
-"""
+"""Chaos scenarios modelled on outages of real exchanges. Site losses are in `dr_move.py`."""
 
 from __future__ import annotations
 

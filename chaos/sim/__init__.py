@@ -1,5 +1,4 @@
-"""The deterministic simulator: the production replica, sequencer and engine in a made-up world.
+"""The deterministic simulator for the production replica, sequencer and engine.
 
-Time, network, disks, processes, register and clients are simulated and injured from one seed; the
-checkers know the invariants and nothing of the code. See README.
+One seed drives time, network, disks, processes, register and clients. See docs/testing.md.
 """

@@ -1,6 +1,6 @@
 """`python -m chaos.sim` (`make sim`): run seeds, or one seed, or a mutant.
 
-Room: arguments, worker processes and the table. Exit status 0 if nothing was violated.
+Exit status 0 if nothing was violated.
 
     python -m chaos.sim --seeds 300            seeds 0..299, on all cores
     python -m chaos.sim --seed 17 --count 1    one seed; prints its trace hash

@@ -1,7 +1,7 @@
-"""What must hold, looked at while it happens and at the end.
+"""Invariant checks during and after a simulated run.
 
-Room: an observer's own book of what was committed, applied, acknowledged and removed. It asks the
-code under test for nothing but what it did. The first violation ends the run.
+Keeps its own record of commits, applies, acknowledgements and truncations. The first violation ends
+the run.
 
     I1  acknowledged commands are in the final log, at their place, with their events
     I2  each (member, cl_ord_id) took effect once

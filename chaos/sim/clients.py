@@ -1,8 +1,4 @@
-"""Simulated traders: they send orders, lose answers, and ask again under the same cl_ord_id.
-
-Room: what a client does and what it was told. A client has one order under way; while its outcome
-is unknown it repeats that very order, at any node, as long as it takes (RULEBOOK R10.1).
-"""
+"""Simulated traders that retry one order at a time until its outcome is known (R10.1)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """A simulated disk: what is written may be lost until it is flushed, and bytes may rot.
 
-Room: one node's directory: log records in the layout of `storage.format`, small facts, snapshots.
-One writer performs operations in order, each takes time. A crash loses what was not flushed; what
-was under way may be there in part, its last record torn. Records are believed only if their CRC and
-the chain hold, by the code of production.
+One node's directory: log records in the layout of `storage.format`, small facts, snapshots. One
+writer performs operations in order, each takes time. A crash loses what was not flushed; what was
+in flight may be there in part, its last record torn. Records are trusted only if their CRC and the
+chain hold, by the code of production.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Known bugs, put back on purpose: the checkers must find each (invariant I14).
 
-Room: one switch, held by the simulator alone. A mutant replaces methods of the code under test for
-the time of a run, or damages the simulated shell; nothing in production knows of it.
+A mutant patches the code under test or the simulated shell for one run.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The faults of a run: drawn from its seed, each undone after a while.
 
-Room: what is injected and the budget that keeps a run fair. A copy of the log is destroyed (wiped
-disk, rotten bits) only while another member of every in-sync set that is, or may yet become, the
-register's value still has its own: no protocol survives the loss of its last copy.
+A copy of the log is destroyed only while every current or proposed in-sync set has another: no
+protocol survives losing its last copy.
 """
 
 from __future__ import annotations

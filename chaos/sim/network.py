@@ -1,9 +1,9 @@
 """A simulated network: one connection for each pair of nodes, with the faults of TCP.
 
-Room: connections and what moves on them. Within a connection frames keep their order and none is
-lost in the middle; a direction may be cut while the other works; a connection that breaks delivers
-some prefix of what was under way, possibly after the next one is up, and each end learns of the
-break at its own time, or only when its keepalive ends.
+Within a connection frames keep their order and none is lost in the middle; a direction may be cut
+while the other works; a connection that breaks delivers some prefix of what was in flight, possibly
+after the next one is up, and each end learns of the break at its own time, or only when its
+keepalive ends.
 """
 
 from __future__ import annotations

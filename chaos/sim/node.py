@@ -1,9 +1,6 @@
-"""A simulated node: the shell around the production replica, as its duties say.
+"""A simulated node: the I/O shell around the production replica.
 
-Room: performs effects in order; barriers hold what follows until the disk has them; the log's
-writer works beside. A process may stand still, end, and start again over what its disk kept.
-
-Size: one node whole; each effect and each input has its few lines here.
+Performs effects in order, waiting at barriers. It can pause, crash and restart from its disk.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
-"""One story: the site is lost, an operator promotes the DR node, the old nodes come back to it.
+"""Simulate site loss, DR promotion and the return of the old nodes.
 
-Room: what happens to the cluster and what people do; the faults go on meanwhile (`nemesis.py`). The
-site is dead or only cut off: then the old generation goes on beside the new one for a while, each
-held against a book of its own. Old nodes come back with their old directories, some time later
-empty and of the new generation. Nobody but the promoted node may lead that one, until people give
-it up; then it comes back with all its data, and must stay out.
+An isolated old generation may keep running and is checked separately. Only the promoted node may
+lead the new generation until it is given up; after that it must stay out.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The consensus register as a model: one linearizable value behind an unreliable network.
 
-Room: what a Raft group of the voters gives its users, no more: a compare-and-set takes effect at
-one moment or never; its answer may be lost; a caller that does not reach Raft's leader gets no
-answer, and what it asked may still happen later; every node learns of the value late, in order.
+What a Raft group of the voters gives its users, no more: a compare-and-set takes effect at one
+moment or never; its answer may be lost; a caller that does not reach Raft's leader gets no answer,
+and what it asked may still happen later; every node learns of the value late, in order.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""One run of the simulator: build the cluster of a seed, injure it, heal it, judge it.
-
-Room: composition and the phases of a run. The outcome is a value; a violation carries the seed and
-the command that replays it.
-"""
+"""One simulated run: build the seed's cluster, inject faults, heal and check."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The cluster of one run, drawn from its seed: which nodes, which settings, how much goes wrong.
-
-Room: values only.
-"""
+"""The nodes, settings and fault rate that a seed selects."""
 
 from __future__ import annotations
 

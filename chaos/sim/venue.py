@@ -1,8 +1,8 @@
 """The exchange of a simulated node: the production engine, and the sequencer while it leads.
 
-Room: applying committed entries, drafting, answering clients. What the production shell does with
-threads happens here in one: entries are proposed and written at the same time, several may be under
-way, and a client is answered when its entry is committed and applied.
+What the production shell does with threads happens here in one: entries are proposed and written at
+the same time, several may be in flight, and a client is answered when its entry is committed and
+applied.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Simulated time and chance: one queue of events, one seeded generator, one trace.
+"""Simulated time and randomness: one event queue, one seeded generator, one trace.
 
-Room: the order of everything. Events at one time run in the order they were scheduled, so a run is
-a function of its seed; the trace hash proves it (invariant I13).
+Events at one time run in the order they were scheduled, so a run is a function of its seed; the
+trace hash proves it (invariant I13).
 """
 
 from __future__ import annotations

@@ -8,9 +8,8 @@
 Numbers: an `int` price is units of 1e-9 of the quote currency, an `int` quantity base units; a
 `str` or `Decimal` is a decimal number; a float is a TypeError (`decimals.py`).
 
-Commands are safe to repeat and are repeated by the client itself: a lost answer is asked for again
-under the same `cl_ord_id` or `request_id`, and the exchange carries each out once. What cannot be
-settled in time is an OutcomeUnknownError, never a guess (`retry.py`).
+The client retries a command under the same `cl_ord_id` or `request_id`, and the exchange applies it
+once. If time runs out it raises OutcomeUnknownError (`retry.py`).
 
     AsyncClient / Client -> order_calls, market_data_calls, admin_calls, market_calls, cluster_calls
                               -> caller (credentials, repeating) -> endpoints (channel) -> exchange

@@ -1,8 +1,6 @@
-"""Instruments, members and accounts: what an operator adds and changes.
+"""AdminService calls for instruments, members and accounts.
 
-Room: the reference data half of AdminService; the state of the market is `market_calls.py`. Each
-command has a `request_id` (None = a fresh UUID), is repeated under it until it is answered, and
-carried out once. A refusal is a RefusedError whose reason is the RejectReason.
+Commands are retried under their `request_id` (None = a new UUID). A rejection raises RefusedError.
 """
 
 from __future__ import annotations

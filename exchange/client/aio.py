@@ -1,7 +1,4 @@
-"""The asynchronous client: every service on one connection.
-
-Room: puts the services together; what a call does is in the file of its service.
-"""
+"""The asynchronous client: every service on one connection."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Enum members of the model as numbers of the API: they are the same (RULEBOOK, `model/enums.py`).
-
-Room: one conversion. The stubs type each enum of the API as a type of its own, so the number is
-handed over untyped.
-"""
+"""Convert model enums to the API's enum types; the numbers are equal."""
 
 from __future__ import annotations
 

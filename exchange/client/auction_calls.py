@@ -1,7 +1,4 @@
-"""Phases, trading rules, schedules and the index, for operators (RULEBOOK R2, R6, R7).
-
-Room: one method per RPC of AdminService about auctions and protection.
-"""
+"""Phases, trading rules, schedules and the index, for operators (RULEBOOK R2, R6, R7)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The blocking client: the asynchronous one, driven by an event loop in a thread of its own.
 
-Room: turns awaiting into waiting. No call is written twice: each method is made of the method of
-AsyncClient, with the same arguments, and so behaves the same.
+Each method wraps the AsyncClient method of the same name.
 """
 
 from __future__ import annotations

@@ -1,10 +1,6 @@
-"""One unary call: sent, repeated while that is safe, answered or raised.
+"""Send a unary call and retry it while that is safe.
 
-Room: the channel, the credentials, the shell around `retry.py`. Everything that calls the exchange
-inherits it; nothing here knows a method.
-
-A call waits until a connection is there before it is sent, so that an exchange that cannot be
-reached is told apart from one that took a command and died.
+A call waits for a connection first, which distinguishes "never sent" from "outcome unknown".
 """
 
 from __future__ import annotations

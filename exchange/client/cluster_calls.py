@@ -1,7 +1,7 @@
-"""The nodes of the exchange: status, digests, snapshots, and steering who leads.
+"""ClusterService calls: status, digests, snapshots and leadership.
 
-Room: ClusterService. Steering has no idempotency key: it is sent on to the primary when a node says
-who that is, and never repeated once its fate is not known; `status` shows what came of it.
+Cluster operations have no idempotency key. They follow redirects, but are not retried once their
+outcome is unknown.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Order commands as messages, made from what people and programs have at hand.
-
-Room: pure functions; quantities are base units here, because scaling a decimal needs to know the
-instrument (`OrderCalls` does that). They are what an order session takes.
-"""
+"""Build order commands for sessions. Quantities are in the instrument's smallest units."""
 
 from __future__ import annotations
 

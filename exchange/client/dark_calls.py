@@ -1,6 +1,6 @@
 """The dark midpoint books: rules, indications of interest, crossing sessions.
 
-Room: one method per RPC of DarkService. Dark orders are `submit_order(..., book="dark")`.
+Dark orders are `submit_order(..., book="dark")`.
 """
 
 from __future__ import annotations

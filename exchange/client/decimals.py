@@ -1,9 +1,9 @@
-"""Decimals at the edge: what people write, as the integers of the API, and back.
+"""Convert between decimal numbers and the API's integers.
 
-Room: prices and quantities of requests. An `int` is taken as it is: units of 1e-9 of the quote
-currency, or base units of the instrument. A `str` or `Decimal` is a decimal number of the quote
-currency, or of what the instrument's `qty_decimals` shows. A float is refused: 0.1 is not one tenth
-in binary, and an order that is off by a rounding is a wrong order (RULEBOOK R1.1).
+An `int` is taken as it is: units of 1e-9 of the quote currency, or base units of the instrument. A
+`str` or `Decimal` is a decimal number of the quote currency, or of what the instrument's
+`qty_decimals` shows. A float is refused: 0.1 is not one tenth in binary, and an order that is off
+by a rounding is a wrong order (RULEBOOK R1.1).
 """
 
 from __future__ import annotations

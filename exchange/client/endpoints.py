@@ -1,8 +1,6 @@
-"""Where the exchange is, and how a channel to it is made.
+"""Endpoints, TLS and channel options.
 
-Room: endpoints, TLS, channel options, the service config. Several endpoints are one cluster: calls
-go round robin to those whose health says that they serve orders, so a client finds the serving node
-by itself (gRPC health checking).
+Calls go round robin to the endpoints whose gRPC health says that they serve orders.
 """
 
 from __future__ import annotations

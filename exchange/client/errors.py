@@ -1,7 +1,6 @@
-"""What can go wrong for a client, as one tree of exceptions.
+"""The client's exceptions, and their mapping from gRPC statuses.
 
-Room: exception types and the one table from a gRPC status to them. A refusal of an order by the
-market is none of these: it is an execution report (`OrderOutcome.is_rejected`).
+A rejected order is no exception: see `OrderOutcome.is_rejected`.
 
     ClientError
       InvalidRequestError      the request is malformed or out of range; sending it again is no use

@@ -1,7 +1,4 @@
-"""The ledger: what moved an account, and balances by double entry.
-
-Room: one method per RPC of LedgerService.
-"""
+"""LedgerService calls: entries and balances."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A copy of one displayed order book, kept by a client from the book stream.
 
-Room: applies snapshots and level updates, in the order of the stream. Sans I/O.
-Invariant: after each message it equals the displayed book of the exchange at `seq`.
+Applies snapshots and level updates, in the order of the stream. Sans I/O. Invariant: after each
+message it equals the displayed book of the exchange at `seq`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The state of the market: sessions, halts, kill switches, cancel-all.
-
-Room: the other half of AdminService (`admin_calls.py`). With `validate_only` a command is only
-counted: nothing is logged, nothing changes.
-"""
+"""AdminService calls for sessions, halts, kill switches and cancel-all."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Public market data: order books, trades, trading status.
-
-Room: MarketDataService. The streams go on over lost connections (`streams.py`).
-"""
+"""Public market data: order books, trades, trading status."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The messages of the API that a client gives and gets, and their JSON form.
+"""The API's messages and their JSON form.
 
-Room: one place to import them from, and `as_dict`. The JSON form is proto-JSON with the field names
-of the .proto files: 64-bit integers are strings, enums are their names, times are RFC 3339; fields
+One place to import them from, and `as_dict`. The JSON form is proto-JSON with the field names of
+the .proto files: 64-bit integers are strings, enums are their names, times are RFC 3339; fields
 that are zero or empty are there too, so that a script finds what it looks for.
 """
 

@@ -1,8 +1,4 @@
-"""Orders of a member: enter, cancel, replace, ask.
-
-Room: OrderService's unary methods. Each command has a key; it is repeated under the same key until
-an answer comes or the time is up, and the exchange carries it out once (RULEBOOK R10).
-"""
+"""OrderService's unary calls. Commands are retried under the same id (R10)."""
 
 from __future__ import annotations
 

@@ -1,15 +1,15 @@
 """An order session: many commands a message, many messages in flight, results in order.
 
-Room: one stream at a time and what is unanswered on it. When the connection is lost the session
-logs on again and repeats all that is unanswered, in order and under the same ids: the exchange
-carries each out once (RULEBOOK R10), and says `poss_dup` for those it knew. With
-cancel_on_disconnect it does not: the orders are gone, and OutcomeUnknownError says so.
+One stream at a time and what is unanswered on it. When the connection is lost the session logs on
+again and repeats all that is unanswered, in order and under the same ids: the exchange applies each
+once (RULEBOOK R10), and says `poss_dup` for those it knew. With cancel_on_disconnect it does not:
+the orders are gone, and OutcomeUnknownError says so.
 
     send() -> unanswered (FIFO) -> writer task -> stream -> exchange
     send() <- results of the head <- reader task
 
 Writing is a task of its own because grpc ends the whole stream when a write is cancelled: whoever
-gives up `send` (a timeout) leaves the session as it is, and what was posted is carried out.
+gives up `send` (a timeout) leaves the session as it is, and what was posted is executed.
 
 Invariant: commands reach the exchange in the order of the calls of `send`, and no more of them are
 unanswered than the exchange allows.

@@ -1,7 +1,4 @@
-"""What came of a command: the answer with what a client asks of it first.
-
-Room: two frozen values around the messages of the API, which stay reachable in full.
-"""
+"""The outcome of a command, wrapping the API's response."""
 
 from __future__ import annotations
 

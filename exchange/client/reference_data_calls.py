@@ -1,8 +1,4 @@
-"""Instruments: what can be traded and in which steps.
-
-Room: ReferenceDataService, and how many decimals a quantity of an instrument is shown with, which
-is remembered for INSTRUMENT_TTL_S.
-"""
+"""ReferenceDataService calls, with instruments cached for INSTRUMENT_TTL_S."""
 
 from __future__ import annotations
 

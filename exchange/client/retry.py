@@ -1,8 +1,6 @@
-"""When a call may be repeated, and when to give up: the decision, without I/O.
+"""The retry policy, without I/O.
 
-Room: one `Attempts` per call. Only what changes nothing twice is repeated: reads, and commands with
-a key (`cl_ord_id`, `request_id`), which the exchange carries out once however often they come
-(RULEBOOK R10). Invalid requests are never repeated.
+Only reads and commands with an idempotency key are retried (R10), and never invalid requests.
 
 | status                                     | repeated | then may have taken effect |
 |--------------------------------------------|----------|----------------------------|
@@ -16,7 +14,7 @@ a key (`cl_ord_id`, `request_id`), which the exchange carries out once however o
 |   NODE_HAS_NO_MARKET                       | no       | no                         |
 | everything else                            | no       | no                         |
 
-After an attempt whose fate is not known, only an answer that rests on the log ends the doubt.
+After an attempt with an unknown outcome, only an answer based on the log settles it.
 """
 
 from __future__ import annotations

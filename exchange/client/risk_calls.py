@@ -1,8 +1,8 @@
 """RiskService: limits, fees, money, corrections, emergency close, portfolios.
 
-Room: one method per RPC. Amounts of money are decimal numbers of currency units, `str` or Decimal;
-prices and quantities as everywhere in the client's messages: 1e-9 quote units and base units.
-Commands have a `request_id` (None = a fresh UUID) and are repeated under it until answered.
+Amounts of money are decimal numbers of currency units, `str` or Decimal; prices and quantities as
+everywhere in the client's messages: 1e-9 quote units and base units. Commands have a `request_id`
+(None = a fresh UUID) and are repeated under it until answered.
 """
 
 from __future__ import annotations

@@ -1,6 +1,4 @@
-"""Which node the calls of a client go to, while leadership moves.
-
-Room: lines (a channel and its stubs) and the choice of the current one; nothing here repeats.
+"""Choose the node that receives a client's calls as leadership moves.
 
     home line    all endpoints; gRPC's health checking picks those that serve (endpoints.py)
     direct line  the one node that a NOT_LEADER answer named
@@ -8,9 +6,8 @@ Room: lines (a channel and its stubs) and the choice of the current one; nothing
     home --NOT_LEADER names a leader--> direct --it fails, or names nobody--> home, opened anew
     home --an attempt was not answered in time, and there are several endpoints--> home, opened anew
 
-A node that hangs still has its connections, and its health as it last told; on a new channel it
-never becomes ready, so opening anew leaves it behind. A line that was left closes when the last
-call on it has ended: streams on it are not cut.
+A hung node keeps its connections and last health status, but never becomes ready on a new channel.
+An abandoned channel closes when its last call ends.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
-"""Streams that go on over lost connections, without gap or repetition.
+"""Streams that resume after a lost connection, with no gap or duplicate.
 
-Room: reconnecting and resuming; what the messages hold is their caller's business. Each message
-says up to which sequence number everything was told; after a loss the stream is opened again from
-the number after it. A stream that is silent for SILENCE_S, three of the exchange's heartbeats, is
-taken for lost.
+A stream that is silent for SILENCE_S, three heartbeats, counts as lost.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Terms of special orders, as people and programs have them at hand.
-
-Room: one value, and the two messages that it becomes. Prices and quantities are given as everywhere
-in the client: int = units, str or Decimal = as people read them; never a float. Which terms go
-together is the exchange's to judge.
-"""
+"""Terms of special orders. An int is in API units; a str or Decimal is in displayed units."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Why no connection to the exchange came about, in words that say what to do.
+"""Explain a failed connection and how to fix it.
 
-Room: the transport's own text, which names the fault but not the remedy, into a sentence. Where the
-other side ends the connection without a word, one of our own is opened to see what it wants.
+If the peer closed it silently, a probe connection finds out what it expects.
 """
 
 from __future__ import annotations

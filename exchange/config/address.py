@@ -1,7 +1,4 @@
-"""HOST:PORT as configurations write it.
-
-Room: pure functions; nothing is resolved or connected here.
-"""
+"""Parse HOST:PORT settings."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""The configuration of a cluster as one node reads it: who belongs to it, and how patient it is.
+"""The `[cluster]` section: nodes, TLS and timeouts.
 
-Room: the `[cluster]` section of `NodeConfig` and its checks. Who is primary is never configured:
-the register decides. Every node has the same list of nodes; a node's own file
-may name other `peer` addresses, where the way to a peer leads over a relay.
+The register, not the configuration, decides who is primary. All nodes list the same nodes, though
+`peer` addresses may differ behind a relay.
 
     cluster_id = "lockstep-demo"
     node_name = "n1"

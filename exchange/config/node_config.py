@@ -1,7 +1,6 @@
-"""The configuration of one node: every bound and every choice, named, with its default.
+"""Node configuration and its defaults.
 
-Room: one frozen `NodeConfig`, read once from TOML. Nothing else in the project reads settings from
-files or the environment. Unknown keys, wrong types and values out of range are refused by name.
+Read once from TOML. Unknown keys, wrong types and out-of-range values are refused.
 
     node_name = "n1"
     data_dir = "/var/lib/lockstep"

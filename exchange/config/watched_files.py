@@ -1,8 +1,4 @@
-"""Files that somebody may change while a node runs, and whether somebody has.
-
-Room: one look at a time, by time of change, size and inode: a file that was replaced, or became
-readable, has changed too. What they say is for those who read them.
-"""
+"""Detect changed files by change time, size and inode."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""The choice of an engine by name.
-
-Room: the one place that knows which implementations there are, and which of them are built here:
-the native one is an optional extension. `AUTO` is the native engine where it is built, else the
-reference engine; both give the same bytes, so the choice is one of speed alone.
-"""
+"""Build an engine by name. `AUTO` prefers the native one; both give the same bytes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""A snapshot that was begun at one entry, and is waited for while the engine goes on.
-
-Room: the port of what `Engine.begin_snapshot` returns, and the one that has nothing to wait for.
-"""
+"""The handle of a snapshot that is written while the engine keeps running."""
 
 from __future__ import annotations
 

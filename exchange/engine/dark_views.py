@@ -1,7 +1,4 @@
-"""What queries show of a dark book (port: `exchange.engine.port`).
-
-Room: one view. Never a quantity that is open, and nobody's name.
-"""
+"""The public view of a dark book, without quantities or owners."""
 
 from __future__ import annotations
 

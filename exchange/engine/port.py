@@ -1,8 +1,7 @@
-"""The engine port: what every engine promises, and the views that queries get.
+"""The `Engine` protocol and its query views.
 
-Room: the `Engine` protocol, its views and the names of the implementations. An engine is a pure
-value machine: equal entries give equal batches, snapshots and digests on every node, for ever. It
-is total: no input makes it raise.
+Equal entries give equal batches, snapshots and digests on every node. No input makes an engine
+raise.
 """
 
 from __future__ import annotations

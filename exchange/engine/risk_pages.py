@@ -1,8 +1,4 @@
-"""What operators have set for R8, read in pages.
-
-Room: where a page ends, and the order of the rows: list by list as in `RiskView`, in each by ids.
-Both engines read their lists; what they have in common is here.
-"""
+"""Paging of risk settings, shared by both engines."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Views of accounts, money and trades that an engine shows (beside those of `port.py`).
 
-Room: named tuples. Amounts are cash units, 1e-18 of the currency; quantities base units, signed
-where they are positions; prices 1e-9 quote units.
+Amounts are cash units, 1e-18 of the currency; quantities base units, signed where they are
+positions; prices 1e-9 quote units.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""What moved an account, newest first, from the event index.
+"""Find an account's ledger events in the event index, newest first.
 
-Room: finding events; what they book is the ledger's. A trade stands under its members, what
-concerns an account alone under the account (`index_keys.py`), so both are walked together. Event
-loop thread.
+Finding events; what they book is the ledger's. A trade stands under its members, what concerns an
+account alone under the account (`index_keys.py`), so both are walked together. Event loop thread.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Names and ids: which symbol, member and account is which number.
+"""Map symbols, members and accounts to ids and back.
 
-Room: the mapping that lets the gateway write ids into commands and names into reports. A projection
-of the *_CHANGED events; it decides nothing (an unknown name becomes id 0 and the engine refuses).
+The mapping that lets the gateway write ids into commands and names into reports. A projection of
+the *_CHANGED events; it decides nothing (an unknown name becomes id 0 and the engine refuses).
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Order events per member: the execution stream, from any sequence number, never conflated.
-
-Room: who gets which order event. Turning an event into an execution report is the gateway's.
-"""
+"""Order events per member: the execution stream, from any sequence number, never conflated."""
 
 from __future__ import annotations
 

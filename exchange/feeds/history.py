@@ -1,6 +1,6 @@
 """History: every event batch, the newest in memory, the others in the event index.
 
-Room: the way of a batch into the event store, in groups, off the hot path, and back out of it, by
+The way of a batch into the event store, in groups, off the hot path, and back out of it, by
 sequence number or by the keys of `index_keys.py`. Readers find everything delivered so far, written
 or not. Event loop thread only, but for `read_from`: who calls that calls `settle()` first, which
 writes what waits. Writes go to one storage thread.

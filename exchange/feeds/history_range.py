@@ -1,7 +1,4 @@
-"""A range of the event history as one digest, so that two nodes are compared by bisection.
-
-Room: one function over stored batches; it reads the history and keeps nothing.
-"""
+"""A range of the event history as one digest, so that two nodes are compared by bisection."""
 
 from __future__ import annotations
 

@@ -1,6 +1,4 @@
-"""What a stored batch is found by: the keys of the event index.
-
-Room: from events to bytes; `history.py` writes and reads them.
+"""The keys of the event index.
 
 | index key                                          | value          | asks for                |
 |----------------------------------------------------|----------------|-------------------------|

@@ -1,8 +1,6 @@
 """Indications of interest and crossing sessions of the dark books.
 
-Room: the indications that stand, folded from `DarkIndication` alone, and those who follow them.
-Interest has no identity in the events, so none can get out here. A reader begins with what stands
-now; one that falls behind is cut and begins anew.
+Folded from anonymous `DarkIndication` events. A slow reader is disconnected and resubscribes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""What the feeds need from storage: an index of event batches, in bytes and sequence numbers.
-
-Room: the `EventStore` protocol. It is derived data: the journal can always make it again.
-"""
+"""The `EventStore` protocol. Its data can be rebuilt from the journal."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""Turns of long reads, which would hold up everybody's orders: those need the same thread.
+"""Time-slice long reads so that they do not delay orders on the event loop.
 
-Room: how long a read goes on before others have their turn. All lists and histories of a node stand
-in one line, a slice at a time. While the market moves, none is read after a slice for as long as it
-took: so readers have half of the time at most, however many they are and whatever they ask for.
+While the market is active, each slice is followed by an equal pause: readers get at most half the
+time.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Counts over all events: what `exctl status` and the metrics show.
-
-Room: integers. A projection of the events; the open orders are loaded from the engine at start.
-"""
+"""Event counters for `exctl status` and the metrics."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
-"""Trading states and notices for those who follow them, conflated to slow readers.
+"""Publish trading states and notices to subscribers.
 
-Room: who is told of which instrument. A state is told as it is now, however many changes a slow
-reader missed; notices (what happened, with its figures) are kept up to NOTICES_MAX a reader, the
-oldest go first. Memory is so bounded, and nobody is cut.
+States are conflated. Each reader keeps the newest NOTICES_MAX notices and is never disconnected.
 """
 
 from __future__ import annotations

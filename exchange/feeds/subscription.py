@@ -1,7 +1,7 @@
 """A bounded queue between the event loop and one reader that must not miss anything.
 
-Room: the queue and how it ends. Executions and trades are never conflated: a reader that falls
-behind by more than the bound is dropped with the sequence number to resume from.
+Executions and trades are never conflated: a reader that falls behind by more than the bound is
+dropped with the sequence number to resume from.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Trades per instrument: live, and from history page by page.
 
-Room: the public trade tape. Members do not stand on it; the gateway shows price, quantity, time
-and the aggressor's side. A bust or a correction (R9.4) is on the tape as what happened then; a
-page of trades shows each as it is now.
+Members do not stand on it; the gateway shows price, quantity, time and the aggressor's side. A bust
+or a correction (R9.4) is on the tape as what happened then; a page of trades shows each as it is
+now.
 """
 
 from __future__ import annotations

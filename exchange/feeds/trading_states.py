@@ -1,7 +1,7 @@
-"""How each instrument trades now: phase, auction call, halt. A fold of events alone.
+"""The public trading state of each instrument: phase, auction call and halt.
 
-Room: one `TradingState` an instrument, which anyone may see (RULEBOOK R6.1, R7). It tells nothing
-of orders or members. Invariant: after each batch it equals what the engine's `auction` view says.
+One `TradingState` an instrument, which anyone may see (RULEBOOK R6.1, R7). It tells nothing of
+orders or members. Invariant: after each batch it equals what the engine's `auction` view says.
 
 A breaker trip (R7.3) is one event; whom it halts follows in the PhaseChanged events of the same
 command, or is whoever it had halted before, or who would open before its halt ends. Its last level

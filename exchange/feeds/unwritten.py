@@ -1,7 +1,6 @@
-"""Event batches that the event index does not have yet, found by the keys that they get there.
+"""Look up event batches that are not yet in the event index.
 
-Room: so that no reader has to wait for a write, whose flush would hold up that of the log and every
-order with it. Keys are made when somebody reads: a market without readers pays nothing. Event loop
+Readers then never force a flush, which would delay the log. Keys are computed on demand. Event loop
 thread only.
 """
 

@@ -1,7 +1,6 @@
-"""Where calls come in: who has credentials goes on, others wait for their turn first.
+"""gRPC interceptor that queues unauthenticated calls behind authenticated ones.
 
-Room: one interceptor. gRPC asks it when the headers of a call are there and its message is not yet.
-What the credentials allow is asked behind it (`dispatch.py`).
+It runs on the headers, before the message is read.
 """
 
 from __future__ import annotations

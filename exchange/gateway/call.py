@@ -1,7 +1,4 @@
-"""What a servicer method knows of the call it answers.
-
-Room: one small value; made by `dispatch.py`, after authentication.
-"""
+"""The authenticated context of a call, as servicers see it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What the gateway needs from the cluster behind it: the register, and what operators may do to it.
-
-Room: the `ClusterControl` protocol and its values. A node that runs alone has none. Everything here
-is used on the event loop thread; what takes time is awaited.
+"""The `ClusterControl` protocol, used on the event loop. A single node has none.
 
 Refusals are `ClientFault`s, and `NotServing` where another node or a later moment could do it, with
 the reasons of `status.py`: UNKNOWN_NODE, NOT_A_DATA_NODE, NODE_NOT_IN_SYNC, ALREADY_PRIMARY,

@@ -1,9 +1,9 @@
-"""The one way in: every call of every service passes here.
+"""Dispatch every RPC to its servicer.
 
     bytes -> authenticate -> decode -> servicer method -> encode -> bytes
                  any error -> status.py -> code, message, ErrorInfo
 
-Room: binds the methods of a servicer to the RPCs of its service descriptor, and wraps them: decode
+Binds the methods of a servicer to the RPCs of its service descriptor, and wraps them: decode
 (malformed bytes are INVALID_ARGUMENT, not INTERNAL), principal, deadline, `x-request-id` echoed in
 the trailing metadata, counters, error mapping. Servicers are plain classes that raise; they see no
 grpc. A method that a descriptor names and a servicer lacks is found when the server is built.

@@ -1,8 +1,7 @@
 """grpc.health.v1: which services are served now, asked once or watched.
 
-Room: the statuses and who watches them. Not grpcio-health-checking's servicer: that one writes to a
-watcher under the lock that a change of status needs, so whoever watched and did not read kept the
-node from saying that it leads no more. Here a change waits for nobody.
+grpcio-health-checking writes to watchers under its status lock, so a stalled watcher would block a
+status change. This servicer never waits for one.
 """
 
 from __future__ import annotations

@@ -5,8 +5,6 @@
 | grpc_server_started_total{grpc_type,grpc_service,grpc_method}   | counter   | calls    |
 | grpc_server_handled_total{..., grpc_code}                       | counter   | calls    |
 | grpc_server_handling_seconds{...}                               | histogram | seconds  |
-
-Room: the registration and one object per method whose children are bound once.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""What the gateway needs from the node behind it.
-
-Room: the `Core` protocol and the values it gives. Everything here is used on the event loop thread.
-The gateway adds nothing to the market: it authenticates, translates and answers.
-"""
+"""The `Core` protocol: what the gateway needs from the node, on the event loop thread."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""grpc.reflection.v1alpha: which services there are, asked by tools such as grpcurl.
-
-Room: that such a stream counts as one of its host's; the answers are grpcio-reflection's.
-"""
+"""grpc.reflection.v1alpha, with its streams counted against the caller's limit."""
 
 from __future__ import annotations
 

@@ -1,10 +1,8 @@
 """The gRPC server of a node: services, health, reflection, TLS, keepalive, bounds.
 
-Room: building, starting and stopping; what a call does is `dispatch.py` and the servicers.
-
-    start: bind -> health SERVING
-    stop:  health NOT_SERVING -> new calls refused, streams end (UNAVAILABLE, STOPPING) -> sessions
-           are logged as closed -> running calls are answered within STOP_GRACE_S -> closed
+start: bind -> health SERVING
+stop:  health NOT_SERVING -> new calls refused, streams end (UNAVAILABLE, STOPPING) -> sessions
+       are logged as closed -> running calls are answered within STOP_GRACE_S -> closed
 """
 
 from __future__ import annotations

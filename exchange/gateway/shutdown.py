@@ -1,8 +1,4 @@
-"""The end of the server: who must know of it, and what must be finished before it.
-
-Room: one flag, the number of running calls, and the tasks that outlive their call (a session's last
-entry in the log). No I/O.
-"""
+"""Track running calls and background tasks for a graceful shutdown."""
 
 from __future__ import annotations
 

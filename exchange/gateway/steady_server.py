@@ -1,9 +1,7 @@
-"""gRPC's server without the call that ends it: one whose method is no text.
+"""Keep the gRPC server alive when a call's method name is not valid text.
 
-Room: two private classes of grpcio, whose version is pinned. Its main loop decodes the name of each
-method that was not registered, outside of any call: the error ended the server, so that anybody who
-reached the port could close the exchange with one message. All our methods are registered; calls of
-others never get to that loop, and are refused here without a look at their names.
+grpcio's main loop decodes unregistered method names, and a failure there ends the server. This
+overrides two of its private classes to refuse such calls without decoding the name.
 """
 
 from __future__ import annotations

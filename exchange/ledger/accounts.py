@@ -1,7 +1,7 @@
-"""Where the ledger keeps what: accounts of members, and the house's own.
+"""Ledger accounts of members and of the house.
 
-Room: names of ledger accounts and amounts on them. One unit each: a currency in cash units (1e-18),
-or an instrument in base units; signed, from the owner's point of view.
+Names of ledger accounts and amounts on them. One unit each: a currency in cash units (1e-18), or an
+instrument in base units; signed, from the owner's point of view.
 """
 
 from __future__ import annotations

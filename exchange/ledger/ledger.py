@@ -1,9 +1,7 @@
 """The balances of all ledger accounts, kept from events alone, and what must be true of them.
 
-Room: one fold. It holds each event against what it knows: a transaction that does not sum to zero,
-a bust of what was not traded so, a balance that an event states otherwise, each breaks invariant
-I9 and stops the node. Trades are known again until their trading day ends, as long as they can be
-busted (R9.4).
+An unbalanced transaction, a bust that does not match its trade, or a misstated balance breaks
+invariant I9 and stops the node.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Events into transactions: which accounts an event moves, and by how much.
 
-Room: pure functions of one event and the terms of its instruments. Each side of a trade is booked
-from its own order, so an event whose two sides do not fit each other does not sum to zero.
+Pure functions of one event and the terms of its instruments. Each side of a trade is booked from
+its own order, so an event whose two sides do not fit each other does not sum to zero.
 
 | event             | postings                                                                     |
 |-------------------|------------------------------------------------------------------------------|

@@ -1,8 +1,4 @@
-"""The trades of the day as they were told, each by a fingerprint of eight bytes.
-
-Room: whether a trade is told once and in order, and whether what a bust or a correction says of it
-is what it is by now (I9). A trade itself stands in the event index; here it is only known again.
-"""
+"""Eight-byte fingerprints of reported trades, to check order, busts and corrections (I9)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Commands about schedules, auctions and market protection (RULEBOOK R2, R6, R7).
-
-Room: frozen values of the command kinds 50 to 53; `exchange.model.command` numbers them and names
-them in its union.
-"""
+"""Commands about schedules, auctions and market protection (RULEBOOK R2, R6, R7)."""
 
 from __future__ import annotations
 

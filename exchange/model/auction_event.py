@@ -1,8 +1,4 @@
-"""Events of auctions, schedules and market protection (RULEBOOK R2, R6, R7).
-
-Room: frozen values of the event kinds 40 to 49; `exchange.model.event` numbers them and names them
-in its union.
-"""
+"""Events of auctions, schedules and market protection (RULEBOOK R2, R6, R7)."""
 
 from __future__ import annotations
 

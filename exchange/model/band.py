@@ -1,7 +1,4 @@
-"""A price band: the prices that are allowed around a reference price (R7.1, R7.2).
-
-Room: its ends, which are inside, and what lies between them.
-"""
+"""A price band around a reference price, ends included (R7.1, R7.2)."""
 
 from __future__ import annotations
 

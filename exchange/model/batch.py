@@ -1,8 +1,4 @@
-"""One applied entry as its consumers see it: the raw event batch, decoded once, on demand.
-
-Room: a read-only view. Replies, feeds and the event index all read the same batch; the decoding is
-shared because it is the dearest step of the Python path (about 4 us an event).
-"""
+"""A read-only event batch, decoded on demand and shared by all consumers."""
 
 from __future__ import annotations
 

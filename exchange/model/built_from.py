@@ -1,9 +1,7 @@
-"""Whether a native extension was built, and from the sources beside it.
+"""Check that a native extension exists and matches its sources.
 
-Room: two questions. An extension that is older than its sources gives other bytes than the Python
-code, and two nodes would part: it must not run. `setup.py` puts the identity of its sources into
-each extension (`SOURCES_ID`); where the sources are not there (an installed wheel), nothing can
-differ.
+A stale extension could make nodes diverge. `setup.py` compiles a hash of the sources into each one
+(`SOURCES_ID`). An installed wheel has no sources to compare.
 """
 
 from __future__ import annotations

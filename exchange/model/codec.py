@@ -1,6 +1,6 @@
 """Log entries and event batches as bytes: compact, versioned, checked.
 
-Room: the two envelopes and the record header inside them; the records themselves are tables in
+The two envelopes and the record header inside them; the records themselves are tables in
 `exchange.model.records`. Independent of the public API. Little-endian.
 
 **Entry** (what the log holds; one batch of commands with one time):

@@ -1,8 +1,4 @@
-"""Corporate actions: a split of an instrument, as command and event (RULEBOOK R1.2, R9.4).
-
-Room: frozen values; `exchange.model.command` and `event` number them. What a split does stands in
-`engine/reference/accounts/split.py`.
-"""
+"""Corporate actions: a split of an instrument, as command and event (RULEBOOK R1.2, R9.4)."""
 
 from __future__ import annotations
 

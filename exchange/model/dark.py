@@ -1,9 +1,9 @@
 """The dark midpoint book of an instrument: its rules, its one command, its events (values only).
 
-Room: the records of the dark book and the one validity check of its rules. Orders of the dark book
-are plain orders with `OrderFlag.DARK_BOOK`; what they may be is
-`engine/reference/orders/terms_validation.py`.
-Nothing here names a member or an open quantity: these events are public.
+The records of the dark book and the one validity check of its rules. Orders of the dark book are
+plain orders with `OrderFlag.DARK_BOOK`; what they may be is
+`engine/reference/orders/terms_validation.py`. Nothing here names a member or an open quantity:
+these events are public.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The version of the rules by which entries of the log become events and state.
 
-Room: one number. Two builds that have the same one make the same of every log; a data directory
-notes the one that it was written under, and nodes that differ in it do not replicate. When to raise
-it: CONTRIBUTING.md.
+Two builds that have the same one make the same of every log; a data directory notes the one that it
+was written under, and nodes that differ in it do not replicate. When to raise it: CONTRIBUTING.md.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Enumerations with frozen numbers.
 
-Room: the words of the market and their numbers. A number is never changed and never reused;
-the same numbers stand in `proto/exchange/api/v1` (a test compares them) and in the log.
-Zero always means "not given" and is never a member.
+The words of the market and their numbers. A number is never changed and never reused; the same
+numbers are in `proto/exchange/api/v1` (a test compares them) and in the log. Zero always means "not
+given" and is never a member.
 """
 
 from __future__ import annotations

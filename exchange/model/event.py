@@ -1,8 +1,7 @@
 """Events: facts out of the engine. Every consumer is a function of these alone (RULEBOOK R11.3).
 
-Room: frozen values, one class a kind. An event about an order carries the whole `OrderState`, so a
-gateway can write an execution report from one event without any memory of its own. The numbers of
-the kinds are frozen.
+An event about an order carries the whole `OrderState`, so a gateway can write an execution report
+from one event without any memory of its own. The numbers of the kinds are frozen.
 
 Order of the events of one command (R11.1): acknowledgement or reject; trades in execution order
 and the STP cancels between them where they happen; what remains (canceled, expired); then

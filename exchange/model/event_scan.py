@@ -1,10 +1,7 @@
-"""What an event batch holds, told without making an object of every event.
+"""Scan an event batch without creating an object per event.
 
-Room: what the feeds ask of every batch (`Overview`), and events of some kinds. Making Python events
-costs 4 us each, so a feed that did so would set the pace of the whole exchange.
-The native extension answers where it is built, and walks through the batch once for all of them;
-the functions that end in `_plain` are the specification, and what answers where it is not built, or
-where bytes are no batch (CodecError).
+The native extension answers all feeds in one pass. The `_plain` functions are the specification and
+the fallback.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The events of a batch that concern one member, or the trades of one instrument, still as bytes.
 
-Room: taking a batch apart for the readers of streams, in one walk however many there are. The
-native extension does it where it is built; `excerpts_plain` is the specification.
+Taking a batch apart for the readers of streams, in one walk however many there are. The native
+extension does it where it is built; `excerpts_plain` is the specification.
 
 The bytes of an excerpt are, for each event, its seq (u64, little-endian) and its record as it
 stands in the batch. They never leave the process.

@@ -1,8 +1,4 @@
-"""The tradable thing and who trades it: reference data as values (RULEBOOK R1.2).
-
-Room: the records `Instrument`, `Member`, `Account` and the one validity check of each, used by the
-engine only (the gateway translates, it does not judge). Values; no state.
-"""
+"""Reference data and its validation: instruments, members and accounts (R1.2)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Byte layouts as tables: how one record becomes bytes and back.
 
-Room: the machinery; the tables themselves are `exchange.model.records`. All numbers are
-little-endian and unaligned. The bytes of a record are, each group in the order of its class: the
-fixed fields, the nested records, the lists of nested records, the strings.
+The machinery; the tables themselves are `exchange.model.records`. All numbers are little-endian and
+unaligned. The bytes of a record are, each group in the order of its class: the fixed fields, the
+nested records, the lists of nested records, the strings.
 
 | type      | bytes  | meaning                                                          |
 |-----------|--------|------------------------------------------------------------------|

@@ -1,8 +1,8 @@
 """The newest value of each price level that changed, noted batch by batch.
 
-Room: one table between two looks at it. Noting costs little and makes no Python object of a level;
-whoever looks takes every level once, however often it changed. The native extension notes where it
-is built; `PlainLevelNotes` is the specification, and what notes where it is not built.
+Noting costs little and makes no Python object of a level; whoever looks takes every level once,
+however often it changed. The native extension notes where it is built; `PlainLevelNotes` is the
+specification, and what notes where it is not built.
 """
 
 from __future__ import annotations

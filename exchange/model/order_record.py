@@ -1,7 +1,4 @@
-"""The bytes of an order as events show it: part of the format of the log.
-
-Room: one layout, below `records` and `risk_records`, whose events both hold it.
-"""
+"""The bytes of an order as events show it: part of the format of the log."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""An order as events show it.
-
-Room: one frozen value, below `event` and `risk_event`, which both carry it.
-"""
+"""An order as events show it."""
 
 from __future__ import annotations
 

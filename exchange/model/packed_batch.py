@@ -1,8 +1,8 @@
 """An event batch as the event index keeps it: in a quarter of its bytes.
 
-Room: one layout, there and back. Writing events is a fifth of what a follower does, and most of a
-record stands in the one before of its kind too, or is zero. All that is compared, digested or sent
-is the batch itself; this form is for the disk alone, and older ones are kept as they are.
+Writing events is a fifth of what a follower does, and most of a record stands in the one before of
+its kind too, or is zero. All that is compared, digested or sent is the batch itself; this form is
+for the disk alone, and older ones are kept as they are.
 
 | bytes | meaning                                                                              |
 |-------|--------------------------------------------------------------------------------------|

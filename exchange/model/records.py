@@ -1,8 +1,8 @@
 """The tables: which bytes each command and event has. This is the format of the log.
 
-Room: one table for commands, one for events, keyed by kind; every kind has record version 1. A
-change here is a change of the log format: the steps stand in `CONTRIBUTING.md`. How a row
-becomes bytes stands in `exchange.model.layout`.
+One table for commands, one for events, keyed by kind; every kind has record version 1. A change
+here is a change of the log format: the steps are in `CONTRIBUTING.md`. How a row becomes bytes is
+in `exchange.model.layout`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Why a command was refused: numbers in blocks per layer, and a text that says what to do.
+"""Reject reasons and their messages.
 
-Room: the numbers, their texts and nothing else. Append only: a number is never changed or reused.
-The *order* in which the reasons are checked is the engine's
-(`engine/reference/orders/validation.py`).
+Append only: a number is never changed or reused. The *order* in which the reasons are checked is
+the engine's (`engine/reference/orders/validation.py`).
 
 | block | layer                                   |
 |-------|-----------------------------------------|

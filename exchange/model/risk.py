@@ -1,8 +1,8 @@
-"""What bounds and prices the trading of a member or account: the records of RULEBOOK R8 as values.
+"""Risk limits, fee schedules and reference figures (R8).
 
-Room: limits, fee schedules and reference figures with the one validity check of each; values, no
-state. A bound of 0 is no bound everywhere, so a record of zeros is the same as no record: an
-account without limits is unlimited.
+Limits, fee schedules and reference figures with the one validity check of each; values, no state. A
+bound of 0 is no bound everywhere, so a record of zeros is the same as no record: an account without
+limits is unlimited.
 
 Amounts of money are in *cash units*, 1e-18 of the quote currency (`units.CASH_SCALE`): price units
 are 1e-9 and a base unit is at least 1e-9 of what is shown, so each notional is a whole number of

@@ -1,7 +1,7 @@
 """Commands of risk, money and corrections (RULEBOOK R8, R9.3, R9.4), all from operators.
 
-Room: frozen values beside `exchange.model.command`, where the numbers of the kinds stand. Amounts
-are in cash units (1e-18 of the currency), quantities in base units, prices in 1e-9 quote units.
+Frozen values beside `exchange.model.command`, where the numbers of the kinds stand. Amounts are in
+cash units (1e-18 of the currency), quantities in base units, prices in 1e-9 quote units.
 """
 
 from __future__ import annotations

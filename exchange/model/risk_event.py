@@ -1,9 +1,9 @@
 """Events of risk, money and corrections (RULEBOOK R8, R9.3, R9.4).
 
-Room: frozen values beside `exchange.model.event`, where the numbers of the kinds stand. Amounts
-are in cash units (1e-18 of the currency); a signed amount is from the account's point of view:
-what it gets is positive. Cash follows from events alone: a Trade moves its notional from buyer to
-seller (futures excepted, see `VariationSettled`), everything else that moves money is one of these.
+Frozen values beside `exchange.model.event`, where the numbers of the kinds stand. Amounts are in
+cash units (1e-18 of the currency); a signed amount is from the account's point of view: what it
+gets is positive. Cash follows from events alone: a Trade moves its notional from buyer to seller
+(futures excepted, see `VariationSettled`), everything else that moves money is one of these.
 """
 
 from __future__ import annotations

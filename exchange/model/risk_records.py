@@ -1,7 +1,4 @@
-"""The tables of the risk records: part of the format of the log (`exchange.model.records`).
-
-Room: layouts only; `records.COMMANDS` and `records.EVENTS` take them in under their kinds.
-"""
+"""The tables of the risk records: part of the format of the log (`exchange.model.records`)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""What an order says beyond price and quantity: its terms (RULEBOOK R3.1, R3.3).
-
-Room: two values, as entered and as changed by a replace. Plain orders have `NO_TERMS` and travel
-without them. What goes together is the ladder's to judge
-(`engine/reference/orders/terms_validation.py`).
-"""
+"""An order's terms beyond price and quantity (R3.1, R3.3). Plain orders have `NO_TERMS`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Trading rules of one instrument and its schedule, as values (RULEBOOK R2, R6, R7).
 
-Room: the records `TradingRules` and `ScheduleStep`, their bounds and the one validity check. They
-are replicated data: the core knows no calendar and no time zone.
+The records `TradingRules` and `ScheduleStep`, their bounds and the one validity check. They are
+replicated data: the core knows no calendar and no time zone.
 """
 
 from __future__ import annotations

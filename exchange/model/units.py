@@ -1,7 +1,7 @@
 """Integers with units: the only numbers of the market (RULEBOOK R1.1).
 
-Room: NewTypes, scales and the bounds that every layer shares. No arithmetic on money lives here
-but the one exact notional formula. No floats and no Decimal: decimals exist at the edges only.
+NewTypes, scales and the bounds that every layer shares. No arithmetic on money lives here but the
+one exact notional formula. No floats and no Decimal: decimals exist at the edges only.
 
 | type        | unit                                                   | range             |
 |-------------|--------------------------------------------------------|-------------------|

@@ -1,7 +1,5 @@
 """The composition root: builds one node, starts and stops it in the right order.
 
-Room: what a node is made of, and in which order. No rule of the market and no protocol lives here.
-
 Start: data directory (lock, checks) -> register (a new epoch, durable) -> market
 (`node/market/host.py`): engine, committer, first entry EpochStarted -> gRPC server -> health
 SERVING.

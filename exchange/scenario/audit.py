@@ -1,7 +1,7 @@
-"""What must be true of every run, whatever the file says (RULEBOOK R4.9, R11).
+"""Invariants checked after every scenario (R4.9, R11).
 
-Room: checks over all events of a run and the final state. Invariants, each a sentence in the
-result if it does not hold:
+Checks over all events of a run and the final state. Invariants, each a sentence in the result if it
+does not hold:
 
 - R11.2: order_qty = cum_qty + leaves_qty while an order is live; a done order has leaves_qty 0;
 - R11.2, R9.4: positions of each instrument sum to what was delivered (else zero), and equal what

@@ -1,8 +1,8 @@
-"""Expected against actual.
+"""Compare expected events with actual ones.
 
-Room: when a `<` line matches a report, and which reports a command may cause without listing them.
-Words in their places and flags must be equal; `key=value` parts are compared only when written;
-numbers are compared as numbers. It reads no state and prints nothing.
+When a `<` line matches a report, and which reports a command may cause without listing them. Words
+in their places and flags must be equal; `key=value` parts are compared only when written; numbers
+are compared as numbers. It reads no state and prints nothing.
 """
 
 from __future__ import annotations

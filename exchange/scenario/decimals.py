@@ -1,8 +1,4 @@
-"""Decimals as people write them, to and from the integers of the model; always exact.
-
-Room: text <-> integer at a given number of decimals. No float and no rounding anywhere: a number
-that does not fit its unit is refused.
-"""
+"""Exact conversion between decimal text and model integers. Nothing is rounded."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""What can be wrong with a scenario file, apart from the market behaving otherwise.
+"""Errors for malformed scenario files.
 
-Room: the exceptions. A difference between a file and an engine is no exception but a result
-(`run.Difference`). Code that knows no line raises a `StatementFault`; whoever knows the line turns
-it into a `MalformedScenario` with `located`.
+A difference between a file and an engine is no exception but a result (`run.Difference`). Code that
+knows no line raises a `StatementFault`; whoever knows the line turns it into a `MalformedScenario`
+with `located`.
 """
 
 from __future__ import annotations

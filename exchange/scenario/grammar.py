@@ -1,7 +1,7 @@
 """The grammar of scenario files as tables: which words a line may have.
 
-Room: the tables, and nothing that acts on them. A word that is in no table is an error; a word that
-is here but that the engine has no meaning for is refused by name when the line is carried out.
+The tables, and nothing that acts on them. A word that is in no table is an error; a word that is
+here but that the engine has no meaning for is refused by name when the line is executed.
 `docs/scenarios.md` says what each word means.
 """
 

@@ -1,8 +1,8 @@
 """`field=value` of an instrument, to the `Instrument` of the model and back.
 
-Room: names, units and defaults of the fields. Whether the values make a valid instrument is the
-engine's to judge. What is not given is as wide as the model allows: no band, no notional limit, any
-quantity; USD, MIC XLCK, an equity; STP as the API's default.
+Whether the values make a valid instrument is the engine's to judge. What is not given is as wide as
+the model allows: no band, no notional limit, any quantity; USD, MIC XLCK, an equity; STP as the
+API's default.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Limits of accounts, the restricted list and outside figures in a story (R8.3, R8.10).
-
-Room: statements of operators that bound what others may do; a refusal of theirs is a report like
-any other. The fields of `limits` are those of `member` (`risk_desk.py`).
-"""
+"""Scenario statements for account limits, restrictions and daily volume (R8.3, R8.10)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""What operators send about auctions, schedules and protection (R2, R6, R7).
-
-Room: the statements `rules`, `schedule`, `day_ends`, `index` and `dark`, and the `dynamic_band` of
-an `instrument`.
-"""
+"""Scenario statements for auctions, schedules, bands and dark books (R2, R6, R7)."""
 
 from __future__ import annotations
 

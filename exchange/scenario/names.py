@@ -1,7 +1,7 @@
-"""The names of a story and what stands for them in the log.
+"""Map a scenario's names to the ids in the log.
 
-Room: order names, trade numbers and fresh ids. A story calls an order A1 for as long as it lives;
-in the log a replace gives it a new cl_ord_id each time (R4.4). So:
+A scenario calls an order A1 for as long as it lives; in the log a replace gives it a new cl_ord_id
+each time (R4.4). So:
 
 - a replace without `new=` gets a fresh cl_ord_id of the form `A1~2`, and A1 then means that one;
 - a replace with `new=A1b` names the order A1b, and A1 stays what the market knows as its old id;

@@ -1,7 +1,7 @@
-"""What operators send: instruments, phases, halts, kill switches, cancels, busts, failover.
+"""Operators' scenario statements: instruments, phases, halts, kill switches, busts, failover.
 
-Room: statements of operators to admin commands of the model. Each gets a fresh request_id unless
-the file gives one (`request_id=` shows what a repeat does, R10.1), and a reason unless it gives one
+Statements of operators to admin commands of the model. Each gets a fresh request_id unless the file
+gives one (`request_id=` shows what a retry does, R10.1), and a reason unless it gives one
 (`reason=` with nothing behind it shows that one is required).
 """
 

@@ -1,8 +1,8 @@
-"""What members send: new, replace, cancel, mass_cancel, repeat.
+"""Members' scenario statements: new, replace, cancel, mass_cancel, repeat.
 
-Room: statements of members to commands of the model, sent under the member's session. It resolves
-names to ids as a gateway does (an unknown symbol becomes UNKNOWN_ID, for the engine to refuse), and
-judges nothing that the rulebook judges: a wrong tick or a missing price goes to the engine.
+Statements of members to commands of the model, sent under the member's session. It resolves names
+to ids as a gateway does (an unknown symbol becomes UNKNOWN_ID, for the engine to refuse), and
+checks nothing that the rulebook checks: a wrong tick or a missing price goes to the engine.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Text to statements.
-
-Room: lines, words and their shapes by the tables of `grammar.py`. Whether a member, an order or a
-number makes sense is not seen here but when the statement is carried out. Every fault names the
-file, the line, what is wrong and what was expected.
-"""
+"""Parse scenario text by `grammar.py`. Errors name the file, line and expected form."""
 
 from __future__ import annotations
 

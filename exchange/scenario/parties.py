@@ -1,8 +1,8 @@
-"""Members, accounts and sessions, made when a story first speaks of them.
+"""Create members, accounts and sessions when a scenario first names them.
 
-Room: who takes part. A member's first command brings the member (with an account of its own name)
-and its client session into the log, each by an entry; `member` and `account` statements do it
-sooner and set flags. A lost session is replaced by a new one at the member's next command.
+A member's first command brings the member (with an account of its own name) and its client session
+into the log, each by an entry; `member` and `account` statements do it sooner and set flags. A lost
+session is replaced by a new one at the member's next command.
 """
 
 from __future__ import annotations

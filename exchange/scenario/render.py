@@ -1,9 +1,9 @@
-"""Events to the words of a `<` line.
+"""Render events as `<` lines.
 
-Room: one form per kind of event. Only what a scenario lists has a form: book and BBO updates,
-reference data, sessions, kill switches and the acknowledgement of an operator's command are not
-listed; its refusal is. A report has every key that a file may compare; which of them a line shows
-when it is printed or rewritten stands in `_SHOWN`.
+Only what a scenario lists has a form: book and BBO updates, reference data, sessions, kill switches
+and the acknowledgement of an operator's command are not listed; its refusal is. A report has every
+key that a file may compare; which of them a line shows when it is printed or rewritten is in
+`_SHOWN`.
 """
 
 from __future__ import annotations

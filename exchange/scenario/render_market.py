@@ -1,7 +1,4 @@
-"""Events of auctions, protection and dark books to the words of a `<` line (R6, R7).
-
-Room: one form per kind of event. The `Renderer` gives symbols, prices and quantities their text.
-"""
+"""Render auction, band and dark book events as `<` lines."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Events of margin, futures and splits to the words of a `<` line (R8.11, R1.2).
-
-Room: one form per kind of event. An account is named by its member, and by `account=` too.
-"""
+"""Render margin, futures and split events as `<` lines."""
 
 from __future__ import annotations
 

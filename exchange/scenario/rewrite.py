@@ -1,7 +1,7 @@
 """A file with its expectations replaced by what happened.
 
-Room: lines of text. Comments, blank lines, indentation and every line that holds stay as they are;
-a line that takes the place of another keeps its indentation and its comment.
+Comments, blank lines, indentation and every line that holds stay as they are; a line that takes the
+place of another keeps its indentation and its comment.
 """
 
 from __future__ import annotations

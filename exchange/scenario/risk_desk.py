@@ -1,7 +1,7 @@
-"""Limits, money and securities in a story: R8 and R9.3 statements to commands of the model.
+"""Limits, money and securities in a scenario: R8 and R9.3 statements to commands of the model.
 
-Room: the fields of `member` that set limits, and deposits, deliveries and the emergency close.
-Amounts are decimal numbers of the currency; percentages as `5%`.
+The fields of `member` that set limits, and deposits, deliveries and the emergency close. Amounts
+are decimal numbers of the currency; percentages as `5%`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Runs a scenario: every statement in turn against one venue, expected against actual.
 
-Room: the course of a run and its outcome. At the end of each file, whether it asks or not, the
-digests are checked (restored, replayed and restarted engines agree) and so is what must be true of
-every run (`audit`). A run goes on after a difference: later ones may follow from it.
+The course of a run and its outcome. At the end of each file, whether it asks or not, the digests
+are checked (restored, replayed and restarted engines agree) and so is what must be true of every
+run (`audit`). A run goes on after a difference: later ones may follow from it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Looking at the state: book, order, position, stops, last and digest.
-
-Room: what a look expects and what there is, as the lines of the file that would hold. A look asks
-the engine through its queries and changes nothing.
-"""
+"""Scenario statements that check state: book, order, position, stops, last and digest."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What a scenario file says, as values: statements with their line numbers, nothing judged yet.
-
-Room: frozen values only. `parser.py` makes them, `run.py` carries them out.
-"""
+"""Parsed scenario statements with their line numbers."""
 
 from __future__ import annotations
 

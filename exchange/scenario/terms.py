@@ -1,8 +1,4 @@
-"""The terms of orders in a story: `stop=`, `trail=`, `peg=`, `display=` and the like.
-
-Room: words of `new` and `replace` to the terms of the model. Like the rest of the desk it judges
-nothing: a trail without a stop or a tranche of zero goes to the engine, which refuses it by name.
-"""
+"""Parse order terms such as `stop=` and `peg=`. The engine validates them."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""The engines of a run with their log: one entry a command, the way the sequencer would write it.
+"""An in-process venue: one or more engines and their log, with one entry per command.
 
-Room: bytes. Every command becomes a record in a real entry, every answer is decoded from the event
-batch. With several engines each gets the same bytes and must give the same bytes. `verify` proves
-what must hold of any log: replayed from its beginning it gives the same batches and the same
-state, and so it does when the engine is restored from its own snapshot again and again on the way.
+Every command becomes a record in a real entry, every answer is decoded from the event batch. With
+several engines each gets the same bytes and must give the same bytes. `verify` proves what must
+hold of any log: replayed from its beginning it gives the same batches and the same state, and so it
+does when the engine is restored from its own snapshot again and again on the way.
 """
 
 from __future__ import annotations

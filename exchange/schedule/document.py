@@ -1,8 +1,4 @@
-"""A schedule as a file that people read, change and keep: TOML or JSON.
-
-Room: the one shape, both spellings, and the way to a `Plan` and back. Moments carry their UTC
-offset, so that a file means the same everywhere; lengths are written `5m`.
-"""
+"""Read and write schedule files in TOML or JSON. Times carry their UTC offset."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What can be wrong with a calendar, a time or a schedule file.
-
-Room: the exceptions; all are an operator's to mend and say how.
-"""
+"""Errors in calendars, times and schedule files."""
 
 from __future__ import annotations
 

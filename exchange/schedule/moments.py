@@ -1,6 +1,6 @@
-"""Moments and lengths of time as people write them, to nanoseconds and back.
+"""Parse and format times and durations as nanoseconds.
 
-Room: text and integers; no clock is read here, `now_ns` is given. A moment is one of
+Text and integers; no clock is read here, `now_ns` is given. A moment is one of
 
     now                                  +90s   +1h30m        from now
     2026-03-09T09:30:00-04:00            2026-03-09 13:30Z    with its UTC offset

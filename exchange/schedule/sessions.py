@@ -1,7 +1,7 @@
 """The trading sessions of a calendar between two days.
 
-Room: the only place that knows the library exchange-calendars (extra `[calendar]`), which is
-imported when a calendar is asked for. It knows holidays, early closes and zones; what comes out are
+The only place that knows the library exchange-calendars (extra `[calendar]`), which is imported
+when a calendar is asked for. It knows holidays, early closes and zones; what comes out are
 integers. The calendar `24/7` needs no library.
 """
 

@@ -1,8 +1,8 @@
 """How a trading day runs: from sessions to the steps of a schedule.
 
-Room: the templates as data, and the one fold over sessions. A timed call ends by itself, after its
-random extension, in the phase that follows it (R2), so CONTINUOUS after the opening and POST_CLOSE
-after the closing auction are no steps of their own.
+The templates as data, and the one fold over sessions. A timed call ends by itself, after its random
+extension, in the phase that follows it (R2), so CONTINUOUS after the opening and POST_CLOSE after
+the closing auction are no steps of their own.
 
     equity            PRE_OPEN  OPENING_AUCTION | CLOSING_AUCTION  CLOSED, day end
     equity-extended   the same with a long PRE_OPEN, then CONTINUOUS after hours, CLOSED, day end

@@ -1,8 +1,4 @@
-"""Whether the exchange would take a schedule: the engine's own rule, told to people.
-
-Room: the refusals of `engine.reference.schedule_order` with the step they are about, and what is
-left of a schedule of which a part lies in the past. It changes and sends nothing.
-"""
+"""Validate a schedule with the engine's own rules before sending it."""
 
 from __future__ import annotations
 

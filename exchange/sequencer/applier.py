@@ -1,6 +1,4 @@
-"""The applier: takes committed entries into the engine and hands on what comes of them.
-
-Room: the engine, the lock around it, and the bound of what readers have not taken yet.
+"""Apply committed entries to the engine and deliver their events, with backpressure.
 
 Threads: `apply` and `apply_claimed` belong to one thread at a time, without the committer's lock:
 so entries are applied and delivered in log order. `query` is for any other thread. Everything else

@@ -1,7 +1,7 @@
 """The clock that stamps entries: the only wall clock between the socket and the log.
 
-The market's time never goes back. A clock that was an hour ahead for a moment would hold closing
-auctions an hour early, and then the market's time would stand still until the others are there.
+Log time never goes back. A brief forward jump would run auctions early and then freeze time, so
+large steps are followed only after a delay.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
 """The committer: the threads that write the log of a primary and drive every node's engine.
 
-Room: who does what, and when. For each entry, in this order and never otherwise: durable,
-committed, applied, delivered. There are two duties, to write (`writer.py`) and to apply
-(`applier.py`); each is with one thread at a time, so entries are written in order and applied in
-order, and the disk writes one while the engine applies another. Two workers share them: whoever
-wrote an entry applies it if nobody applies. So at low load an answer waits for no second thread,
-at high load neither disk nor engine waits for the other. A thread of the log that learns of a
-commit lends itself for a short entry.
+For each entry, in this order and never otherwise: durable, committed, applied, delivered. There are
+two duties, to write (`writer.py`) and to apply (`applier.py`); each is with one thread at a time,
+so entries are written in order and applied in order, and the disk writes one while the engine
+applies another. Two workers share them: whoever wrote an entry applies it if nobody applies. So at
+low load an answer waits for no second thread, at high load neither disk nor engine waits for the
+other. A thread of the log that learns of a commit lends itself for a short entry.
 
 One lock guards what the three files hold, and is never held over disk, engine or a wait:
 

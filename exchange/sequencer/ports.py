@@ -1,8 +1,4 @@
-"""What the sequencer and the node need from log and clock, in bytes and indexes.
-
-Room: protocols only; `storage` and `replication` fulfil them without knowing this module. The
-threads named are promises of the caller.
-"""
+"""The log and clock protocols of the sequencer. Callers must use the threads named."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Recovery: newest verified snapshot, then the log after it.
 
-Room: bringing an engine to the end of the journal, and the checks on the way. After any crash a
-node recovers to the committed log with a valid digest, or refuses to start, saying why
-(invariant I10).
+Bringing an engine to the end of the journal, and the checks on the way. After any crash a node
+recovers to the committed log with a valid digest, or refuses to start, saying why (invariant I10).
 """
 
 from __future__ import annotations

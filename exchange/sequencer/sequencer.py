@@ -1,8 +1,8 @@
 """Admission, batching and time: which commands make the next entry.
 
-Room: sans-io. It holds what waits, under bounds, and drafts entries. No thread, clock or disk: the
-time is an argument. Adaptive group commit needs no timer: whatever waits when the log is free makes
-the next entry, so at low load an entry holds one command, at high load thousands.
+Sans-io. It holds what waits, under bounds, and drafts entries. No thread, clock or disk: the time
+is an argument. Adaptive group commit needs no timer: whatever waits when the log is free makes the
+next entry, so at low load an entry holds one command, at high load thousands.
 
 Invariants: log_index rises by one; ts_ns never falls, whatever the clock does (RULEBOOK R1.3); an
 admitted submission is in exactly one entry, whole.

@@ -1,8 +1,7 @@
-"""The workers: a few equal threads, and where they rest while there is nothing to do.
+"""The committer's worker threads.
 
-Room: starting, resting, calling, ending; what they do is the committer's matter. One of those that
-rest is in front and is called first, so that the same one, warm and awake, does everything while
-there is little to do (the leader/followers pattern).
+The same idle worker is always woken first, so one warm thread does everything at low load
+(leader/followers).
 
 Threads: `start` and `join` on the thread of the owner; all else with the owner's lock held, which
 `rest` lets go of while it waits.

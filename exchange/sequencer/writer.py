@@ -1,7 +1,4 @@
-"""The writer: what a node puts into the log while it leads, until that is committed.
-
-Room: drafts, the window of entries on their way, and what becomes of commands when a leadership
-begins, goes on or ends. It answers none that was committed: `applier.py` does.
+"""Draft and append the primary's entries, and track them until they commit.
 
 Threads: everything is called with the committer's lock held, except `write`, which belongs to one
 thread at a time: so entries are written in the order of their drafts.

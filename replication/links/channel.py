@@ -1,6 +1,6 @@
 """One connection of a link: a socket, TLS over memory buffers, a bounded queue to the peer.
 
-Room: everything about one connected socket. It knows no peers, purposes or reconnects.
+Everything about one connected socket. It knows no peers, purposes or reconnects.
 
 Threads: one reader calls `receive`, any thread calls `send`, the connection's own writer thread
 drains what the kernel did not take at once. An SSL object may not be used by two threads at a

@@ -1,7 +1,7 @@
 """Frames on a link connection and the greeting that opens it.
 
-Room: bytes <-> frames, pure. Nothing from the network is believed before its length was checked
-against the limit of its kind and its CRC was right.
+Nothing from the network is trusted before its length was checked against the limit of its kind and
+its CRC was right.
 
 Frame (little-endian)
 

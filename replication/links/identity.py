@@ -1,7 +1,7 @@
-"""Who a node is on its links: certificate, key and the CA of the cluster.
+"""A node's TLS identity on its links.
 
-Room: the two TLS contexts of a node, and the names in a peer's certificate. TLS 1.3 only, both
-sides show a certificate of the cluster's own CA. A node is named by the subject alternative name
+The two TLS contexts of a node, and the names in a peer's certificate. TLS 1.3 only, both sides show
+a certificate of the cluster's own CA. A node is named by the subject alternative name
 `URI:node:NAME`, whatever else its certificate says.
 """
 

@@ -1,7 +1,7 @@
 """Links within one process: the in-memory twin of `tls.py`, for tests and simulations.
 
-Room: connections, delay, partitions and breaks under the caller's control. Deterministic: frames
-move only in `advance(now_ns)`, on the caller's thread, in an order that follows from the seed.
+Connections, delay, partitions and breaks under the caller's control. Deterministic: frames move
+only in `advance(now_ns)`, on the caller's thread, in an order that follows from the seed.
 `start_clock` advances by the real clock on a thread of its own, for tests of threaded code.
 
     network = MemoryNetwork(seed=1)
@@ -12,7 +12,7 @@ move only in `advance(now_ns)`, on the caller's thread, in an order that follows
 
 As over TCP, a frame is never lost in the middle of a generation: what is sent into a partition
 stands still; it arrives late when the partition heals within `silence_ns`, else both sides see the
-connection go down and its frames are lost. At a break the frames under way arrive up to a point
+connection go down and its frames are lost. At a break the frames in flight arrive up to a point
 that the seed decides.
 """
 

@@ -1,9 +1,8 @@
-"""One peer of one purpose: which connection is live, and what the handler is told of it.
+"""Track the live connection to one peer and notify its handler.
 
-Room: the state of a link over its connections. Whoever has a greeted connection (dialer or
-acceptor, `tls.py`) calls `carry`, which closes the old connection first, waits until its
-`on_down` was told, and then reads until the new one ends. That order is the promise of
-`LinkHandler`.
+The state of a link over its connections. Whoever has a greeted connection (dialer or acceptor,
+`tls.py`) calls `carry`, which closes the old connection first, waits until its `on_down` was
+reported, and then reads until the new one ends. That order is the promise of `LinkHandler`.
 """
 
 from __future__ import annotations

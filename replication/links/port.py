@@ -1,7 +1,7 @@
 """Links: frames between named nodes, in order, at most one live connection per peer and purpose.
 
-Room: the port that replication speaks through, and what a link tells of itself. The sockets are
-in `tls.py`, the in-memory twin for tests in `memory.py`.
+The port that replication speaks through, and what a link tells of itself. The sockets are in
+`tls.py`, the in-memory twin for tests in `memory.py`.
 
 What an implementation promises:
 

@@ -1,7 +1,7 @@
 """The sockets between nodes: mutual TLS, names from certificates, one connection per purpose.
 
-Room: listening, dialing and greeting. What a connection does is `channel.py`, what a link
-remembers over connections `peer.py`, the bytes `frames.py`.
+What a connection does is `channel.py`, what a link remembers over connections `peer.py`, the bytes
+`frames.py`.
 
     endpoint = TlsEndpoint(LinkSettings(node="n1", cluster_id="c1", listen=("127.0.0.1", 7101),
                                         peers={"n2": ("127.0.0.1", 7102)}, identity=identity))

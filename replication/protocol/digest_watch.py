@@ -1,8 +1,8 @@
-"""Do all nodes compute the same? Event digests, compared every 1,000 entries.
+"""Compare event digests between nodes every 1,000 entries.
 
-Room: this node's own digests, the reports of followers, and the verdict. A follower that differs
-from the primary stops, and says between which entries it went wrong (rule 11).
-Memory is bounded: digests of the last HISTORY multiples, one waiting report for each follower.
+This node's own digests, the reports of followers, and the verdict. A follower that differs from the
+primary stops, and says between which entries it went wrong (rule 11). Memory is bounded: digests of
+the last HISTORY multiples, one waiting report for each follower.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""What the machine asks of its shell: one list of effects for each input, in order.
+"""The effects that the replica asks its shell to perform.
 
-Room: values only. The duties of the shell, which no type can state:
+The duties of the shell, which no type can state:
 
 1. Perform the effects of one input in order, those of an earlier input first.
 2. Promise, Truncate, InstallSnapshot and NewGeneration are barriers: they are durable before

@@ -1,8 +1,4 @@
-"""Which primary a node listens to: the check of every message that only a primary sends.
-
-Room: one decision, rule 4: what comes from a lower epoch than was promised is refused, and two
-primaries in one epoch are impossible; whoever sees them stops.
-"""
+"""Rule 4: refuse epochs below the promise, and stop on two primaries in one epoch."""
 
 from __future__ import annotations
 

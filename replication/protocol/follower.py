@@ -1,11 +1,11 @@
 """The follower: keeps its log equal to the primary's, entry by entry.
 
-Room: the messages of a primary whose epoch was already checked (`fencing.py`). Rules:
+The messages of a primary whose epoch was already checked (`fencing.py`). Rules:
 
 - A log is cut only where the primary and this node found, by content, that it parts from the
   primary's; what is cut goes to quarantine; a cut at or below what is known as committed halts.
 - An entry is taken only if it follows the newest one and the chain of digests holds; whatever does
-  not fit makes this node say Hello again, and the primary look for the common prefix anew.
+  not fit makes this node say Hello again, and the primary look for the common prefix again.
 - Acknowledged is what was flushed, never what was received.
 - Only committed entries are given to the engine.
 """

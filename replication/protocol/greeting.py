@@ -1,8 +1,4 @@
-"""Hello: what a node says of itself, and whom it will not work with.
-
-Room: making a Hello and judging one. Each refusal has a code and says what to do; a refused peer
-does not stop this node.
-"""
+"""Build and validate Hello messages. Refusing a peer does not stop this node."""
 
 from __future__ import annotations
 

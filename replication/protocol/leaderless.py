@@ -1,8 +1,4 @@
-"""Why nobody leads, in words for an operator.
-
-Room: that text. A data node without a primary looks idle, not broken: it runs, it is linked, and
-waits for a copy of the log that may never come back.
-"""
+"""Explain to an operator why there is no leader."""
 
 from __future__ import annotations
 

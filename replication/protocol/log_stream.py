@@ -1,8 +1,8 @@
 """The primary's side of the stream: find the common prefix, then send what follows it.
 
-Room: one Progress for each follower and the messages to it. Appends are pipelined within the
-window; entries that are no longer in memory are read by the shell; a follower whose place is
-before the beginning of the log, or very far behind, gets a snapshot.
+One Progress for each follower and the messages to it. Appends are pipelined within the window;
+entries that are no longer in memory are read by the shell; a follower whose place is before the
+beginning of the log, or very far behind, gets a snapshot.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Who is in sync: the changes of the register that a primary proposes.
 
-Room: the next change, one at a time, and the operator's requests among them. Rules:
+The next change, one at a time, and the operator's requests among them. Rules:
 
 - Rule 2: a member leaves only when the register has committed it; one that joins has everything
   that is committed and counts from the proposal on.

@@ -1,9 +1,9 @@
-"""What nodes say to each other on the order-log stream: a fixed, versioned binary schema.
+"""The versioned binary schema of replication messages.
 
-Room: message types and their codec. No pickle, no code, no unknown field: a frame is msgpack
-arrays, each field at its place and of its type, or it is refused with ProtocolError. The README
-of this package has the table. Every message travels in an Envelope that says for which cluster,
-generation and epoch it was sent and whom its sender takes for primary (rule 4).
+No pickle, no code, no unknown field: a frame is msgpack arrays, each field at its place and of its
+type, or it is refused with ProtocolError. docs/replication.md has the table. Every message travels
+in an Envelope that says for which cluster, generation and epoch it was sent and whom its sender
+takes for primary (rule 4).
 
 Directions: P = from the primary, F = from a follower, B = both.
 """

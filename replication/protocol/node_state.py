@@ -1,8 +1,4 @@
-"""What one node knows, shared by the machines of its roles.
-
-Room: facts and the list of effects under construction; no rule of the protocol. The machines read
-and change it; `Replica` owns it and hands the effects out.
-"""
+"""State and pending effects shared by a replica's roles."""
 
 from __future__ import annotations
 

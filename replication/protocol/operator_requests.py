@@ -1,8 +1,8 @@
 """What an operator asks of the node that leads: switch, fence, unfence, accept one copy, set modes.
 
-Room: one request at a time waits until the register is free; each gets exactly one Answer, also
-when time runs out. A request is a change of the register like any other: it races with takeovers
-on the version, and loses then.
+One request at a time waits until the register is free; each gets exactly one Answer, also when time
+runs out. A request is a change of the register like any other: it races with takeovers on the
+version, and loses then.
 
 The target of a planned switch may refuse for the moment: its register elects a leader, say. So it
 is asked again until the time of the switch is over.

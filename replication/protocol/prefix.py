@@ -1,8 +1,8 @@
-"""Where two logs part: a binary search over chain digests.
+"""Find the common prefix of two logs by binary search over chain digests.
 
-Room: pure. A chain digest stands for all entries up to it, so equality at an index means equal
-logs up to there, and the search is for the highest equal index. Nothing is assumed of epochs or
-of commit indexes: content decides what is common.
+A chain digest stands for all entries up to it, so equality at an index means equal logs up to
+there, and the search is for the highest equal index. Nothing is assumed of epochs or of commit
+indexes: content decides what is common.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The primary: the ack rule, heartbeats and the lease.
 
-Room: what may be acknowledged and served while this node leads. Rules:
+What may be acknowledged and served while this node leads. Rules:
 
 - Rule 1: an entry is committed when it is flushed here and on every member that counts, in this
   epoch. Who counts: the in-sync set of the newest register value this leadership knows, and from

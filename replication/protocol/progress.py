@@ -1,8 +1,4 @@
-"""How far one follower is, as the primary knows it.
-
-Room: the stage of a follower, what was sent and what was acknowledged, and the bounded window of
-what is under way. It sends nothing itself; `log_stream.py` does.
-"""
+"""The primary's record of one follower's progress and send window."""
 
 from __future__ import annotations
 

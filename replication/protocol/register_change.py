@@ -1,9 +1,9 @@
-"""The one change of the register that a node has under way, until its outcome is certain.
+"""The one change of the register that a node has in flight, until its outcome is certain.
 
-Room: at most one compare-and-set at a time, and what became of it. An outcome is certain only when
-the register is seen at a version above the one expected: an unknown answer is asked again with the
-same value, which is harmless, since at most one change of that version can win. Until then the
-change may yet win, and whoever proposed it must act as if it might (rule 2).
+At most one compare-and-set at a time, and what became of it. An outcome is certain only when the
+register is seen at a version above the one expected: an unknown answer is asked again with the same
+value, which is harmless, since at most one change of that version can win. Until then the change
+may yet win, and whoever proposed it must act as if it might (rule 2).
 """
 
 from __future__ import annotations

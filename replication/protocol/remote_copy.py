@@ -1,8 +1,8 @@
 """The DR node: how far its copy is behind, and its promotion by an operator.
 
-Room: lag in entries, bytes and time, measured at the primary; the bound of what a promotion would
-lose, measured at the DR node. A promotion is never automatic (rule 9): it begins a new
-generation, and nodes of older generations refuse to serve.
+Lag in entries, bytes and time, measured at the primary; the bound of what a promotion would lose,
+measured at the DR node. A promotion is never automatic (rule 9): it begins a new generation, and
+nodes of older generations refuse to serve.
 """
 
 from __future__ import annotations

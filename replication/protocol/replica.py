@@ -1,8 +1,8 @@
 """One node of the replicated log, sans-io: inputs in, effects out (`effects.py` has the duties).
 
-Room: the roles and the way between them. It owns the node's facts, dispatches messages by sender
-and epoch, and hands out effects. No clock, thread, socket or disk: times are arguments, the
-journal is read through `LogView` only. Not thread-safe: its shell holds one lock around each call.
+The roles and the way between them. It owns the node's facts, dispatches messages by sender and
+epoch, and hands out effects. No clock, thread, socket or disk: times are arguments, the journal is
+read through `LogView` only. Not thread-safe: its shell holds one lock around each call.
 
     link, register, log writer, engine, operator  --inputs-->  Replica  --effects-->  shell
 

@@ -1,7 +1,4 @@
-"""The state of a node's replication at a glance, for status pages, metrics and tests.
-
-Room: values and their making; it changes nothing.
-"""
+"""Replication status for operators, metrics and tests."""
 
 from __future__ import annotations
 

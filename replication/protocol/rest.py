@@ -1,8 +1,4 @@
-"""How long a node may go without a tick: while all is well nothing falls due by itself.
-
-Room: that judgement. What comes in from others is handled as it comes; ticks are for what does not
-come. Each tick wakes a thread in every node, and an idle cluster did little else.
-"""
+"""Compute how long a healthy node may sleep between ticks, to save idle CPU."""
 
 from __future__ import annotations
 

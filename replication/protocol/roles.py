@@ -1,10 +1,4 @@
-"""The roles of a node and the way between them.
-
-Room: who may say what to whom. It judges the sender and the epoch of every message, follows, leads,
-gives way, and hands messages to the machine of the role. `Replica` is its only user.
-
-Size: every message and every change of role has its line here; the rules are elsewhere.
-"""
+"""Role transitions, and dispatch of messages by sender and epoch."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A follower that is far behind takes a snapshot instead of the entries.
 
-Room: pulls chunk after chunk, one under way, so that memory stays bounded on both sides; then asks
-for installation. What the log holds beyond the common prefix is quarantined, as in any cut.
+Pulls chunk after chunk, one in flight, so that memory stays bounded on both sides; then asks for
+installation. What the log holds beyond the common prefix is quarantined, as in any cut.
 """
 
 from __future__ import annotations

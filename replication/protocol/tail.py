@@ -1,9 +1,9 @@
 """The end of the log in memory: what the machine knows of entries without reading the disk.
 
-Room: indexes, chain digests and recent entries; which of them are flushed. Older digests come from
-the journal through `LogView`, read only at indexes that are flushed and not cut. Invariants: what
-is not flushed is never dropped from memory; a report of flushing counts only if the digest is the
-one expected, so that a report overtaken by a truncation is worth nothing.
+Indexes, chain digests and recent entries; which of them are flushed. Older digests come from the
+journal through `LogView`, read only at indexes that are flushed and not cut. Invariants: what is
+not flushed is never dropped from memory; a report of flushing counts only if the digest is the one
+expected, so that a report overtaken by a truncation is worth nothing.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Takeover: when a node in sync stops waiting for the primary, and how it asks for its place.
 
-Room: suspicion, the promise and the compare-and-set. Rules:
+Rules:
 
 - Rule 3: only a data node that the register lists with this very copy of the log may try; the
   change sets a higher epoch, itself as primary and, but in a planned switch, itself alone in sync.

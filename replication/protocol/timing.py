@@ -1,8 +1,4 @@
-"""The times of the protocol, in nanoseconds of a monotonic clock.
-
-Room: one value and its checks. No acknowledged entry depends on a clock: these times decide how
-soon something is tried and how long reads are served, never what is lost.
-"""
+"""Protocol timeouts in monotonic nanoseconds. No acknowledged entry depends on them."""
 
 from __future__ import annotations
 

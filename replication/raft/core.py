@@ -1,8 +1,8 @@
 """pysyncobj as a machine without thread, socket or disk of its own.
 
-Room: the only file that builds a `SyncObj`. Its journal is `journal.py`, its transport
-`transport.py`, its ticks come from outside, commands are opaque bytes to it and are given to
-`apply` once committed, never through pickle.
+The only file that builds a `SyncObj`. Its journal is `journal.py`, its transport `transport.py`,
+its ticks come from outside, commands are opaque bytes to it and are given to `apply` once
+committed, never through pickle.
 
 Three seams, all here: pysyncobj makes its journal in `createJournal`, a name of its module, and
 applies commands and compacts its log in private methods that it calls on itself.

@@ -1,8 +1,7 @@
 """The file under the register's journal: append durably, replace whole, read at the start.
 
-Room: system calls and nothing else; what the bytes mean is `journal.py`. After an error of
-`append` or `replace` the file may hold a part; the journal then stops, and the next start finds
-the torn end.
+System calls and nothing else; what the bytes mean is `journal.py`. After an error of `append` or
+`replace` the file may hold a part; the journal then stops, and the next start finds the torn end.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The register's journal: term, vote and entries, durable before anybody is told of them.
 
-Room: the `Journal` of pysyncobj on our own file. What stock journals lack: fsync, checksums, an
-atomic truncate-and-append, a stop when the disk fails, a stop when applied entries would be cut.
+The `Journal` of pysyncobj on our own file. What stock journals lack: fsync, checksums, an atomic
+truncate-and-append, a stop when the disk fails, a stop when applied entries would be cut.
 
 Everything since the last `sync` reaches the disk in one batch or not at all, so a truncation and
 the entries that replace the cut ones are atomic. Whoever sends a message calls `sync` first; that
@@ -10,7 +10,7 @@ ahead of the entries is a false acknowledgement (E6).
 
 Growth: dead records (old terms, cut entries) are dropped by rewriting the file when it is
 REWRITE_FACTOR times its live content. Live entries are never dropped while the register runs: at
-ENTRIES_MAX new changes are refused (`is_full`), long after `is_filling_up` was told.
+ENTRIES_MAX new changes are refused (`is_full`), long after `is_filling_up` was reported.
 """
 
 from __future__ import annotations

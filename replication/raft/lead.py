@@ -1,17 +1,14 @@
-"""Where Raft's lead belongs: with the preferred voter, as long as that one reaches everybody.
+"""Keep Raft leadership with the preferred voter while it reaches all others.
 
-Room: how patient each voter is, and two judgements; who stands and who hands over by them is
-`core.py`. A voter that hears the leader ignores candidates, so one link that is cut would
-leave a voter without a leader for as long as it is cut, although it is linked to the third, who has
-one. Therefore:
+How patient each voter is, and two judgements; who stands and who hands over by them is `core.py`. A
+voter that hears the leader ignores candidates, so one link that is cut would leave a voter without
+a leader for as long as it is cut, although it is linked to the third, who has one. Therefore:
 
 - Who is asked for its vote while the leader goes on leading sees that the leader does not reach the
   one who asks (else it had stepped down), but that it reaches both itself: it takes the lead.
 - The preferred voter asks for the lead back, once it has been linked to all others for a while.
 
-Where the preferred voter is gone the others stand at times that lie apart. Drawn from one span,
-they stood together one time in ten, more on a busy machine: neither had both votes, and trading
-waited for the next try, most of a second.
+Without the preferred voter, the others use disjoint election timeouts to avoid split votes.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""What voters say to each other: a fixed schema, read strictly, nothing unpickled.
+"""The strict schema of Raft messages, without pickle.
 
-Room: messages <-> bytes (MessagePack, `[kind, field, ...]`). Numbers and lists are bounded here;
-whether entries fit together is `transport.py`. `to_boot` is the boot id of the process that
-is spoken to: what was meant for an earlier one is dropped.
+Messages <-> bytes (MessagePack, `[kind, field, ...]`). Numbers and lists are bounded here; whether
+entries fit together is `transport.py`. `to_boot` is the boot id of the process that is spoken to:
+what was meant for an earlier one is dropped.
 """
 
 from __future__ import annotations

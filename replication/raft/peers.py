@@ -1,15 +1,15 @@
-"""Which voters are spoken to, and which journal each of them had.
+"""Voter greetings, and probation for voters with a lost or restored journal.
 
-Room: greetings. Every connection begins with one in both directions; only a voter whose greeting
-was admitted is heard. Each voter remembers, durably, the store id of the others' journals. One that
-comes back with another store has lost its disk and with it its votes. It learns that from the
-others' greeting, and is on probation until it holds everything that is committed: it takes entries
-and acknowledges them, but neither votes nor stands for election. And not even that before both
-others greeted it and it took over the newest of their terms: it may have promised that term to
-one of them, and must not make a majority with a leader of an older one. The others take its new
-store id for the known one only when it greets as one that knows: before that a crash could make it
-forget again. So however many disks are
-emptied, nobody is elected by a voter that forgot what it held; where too many are, nobody is.
+Every connection begins with one in both directions; only a voter whose greeting was admitted is
+heard. Each voter remembers, durably, the store id of the others' journals. One that comes back with
+another store has lost its disk and with it its votes. It learns that from the others' greeting, and
+is on probation until it holds everything that is committed: it takes entries and acknowledges them,
+but neither votes nor stands for election. And not even that before both others greeted it and it
+took over the newest of their terms: it may have promised that term to one of them, and must not
+make a majority with a leader of an older one. The others take its new store id for the known one
+only when it greets as one that knows: before that a crash could make it forget again. So however
+many disks are emptied, nobody is elected by a voter that forgot what it held; where too many are,
+nobody is.
 
 An old copy of a journal under its old store id has forgotten as well. Each voter remembers the
 newest term it heard from the others, and how far their logs went with the leader of that term. Who

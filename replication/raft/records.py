@@ -1,6 +1,6 @@
 """What the register's journal holds on disk: batches of records, each batch whole or not there.
 
-Room: bytes <-> records, pure; no file. The rule for a damaged end is here.
+Bytes <-> records, pure; no file. The rule for a damaged end is here.
 
 Batch (little-endian), one for each `RaftJournal.sync`
 

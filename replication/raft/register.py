@@ -1,8 +1,8 @@
 """The register of a cluster: three voters agree by Raft on one small value.
 
-Room: the thread around `RaftCore`, and the port `ConsensusRegister` for everybody else. The
-register's thread is the only one that touches the core and its journal; links, callers and watchers
-meet it through a bounded inbox.
+The thread around `RaftCore`, and the port `ConsensusRegister` for everybody else. The register's
+thread is the only one that touches the core and its journal; links, callers and watchers meet it
+through a bounded inbox.
 
     register = RaftRegister(settings, links, DiskFile(directory / "register.log"))
     register.start()

@@ -1,7 +1,7 @@
 """The register as a state machine: what one committed command does to the value.
 
-Room: the command's bytes and their effect, pure and the same on every voter. A command that cannot
-be read is refused where it arrives and never gets into the log, so `apply` is total.
+The command's bytes and their effect, pure and the same on every voter. A command that cannot be
+read is refused where it arrives and never gets into the log, so `apply` is total.
 
 A proposer sends its command again until it sees it applied, so one command may be in the log more
 than once: the first counts, later ones of the same `(origin, boot, number)` change nothing.

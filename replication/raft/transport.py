@@ -1,7 +1,7 @@
-"""Between pysyncobj and the links: what a voter may say, and what it may be made to believe.
+"""The Raft transport, which enforces the safety rules that pysyncobj omits.
 
-Room: the rules of Raft that pysyncobj does not keep itself. pysyncobj hands over dictionaries and
-is handed dictionaries; on the links there are only the messages of `messages.py`.
+The rules of Raft that pysyncobj does not keep itself. pysyncobj hands over dictionaries and is
+handed dictionaries; on the links there are only the messages of `messages.py`.
 
 | rule                                                | pysyncobj 0.3.17 by itself                 |
 |-----------------------------------------------------|--------------------------------------------|

@@ -4,8 +4,8 @@
     python -m tests.bench --quick            the same with few samples, to see that it runs
     python -m tests.bench --only pipeline    one section (see --help); the file then holds only that
 
-Room: which sections there are and in which order; what they measure is in the file of each. The
-floor (echo, disk) comes first.
+Which sections there are and in which order; what they measure is in the file of each. The floor
+(echo, disk) comes first.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Figures: what was measured, in which unit, and how to measure it again.
 
-Room: numbers into figures, figures into the table and `latest.json`. Percentiles are exact: all
-samples are kept and sorted. Nothing here measures.
+Numbers into figures, figures into the table and `latest.json`. Percentiles are exact: all samples
+are kept and sorted. Nothing here measures.
 
 A figure has `median`, `p50` and `p99`. For a latency the samples are single operations:
 `NAME.p50_us` and `NAME.p99_us` are two figures of the same samples. For a rate the samples are

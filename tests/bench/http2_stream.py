@@ -1,9 +1,9 @@
 """One gRPC call over a socket of its own, in as little Python as it takes.
 
-Room: a stream of bytes messages to and from a real server, for a load that must not be what is
-measured: gRPC's own Python client needs as much of a processor for a message as the exchange. It
-knows what of HTTP/2 (RFC 9113) a call needs: no padding, no compression, no redirects; what it
-does not know ends the call with an error.
+A stream of bytes messages to and from a real server, for a load that must not be what is measured:
+gRPC's own Python client needs as much of a processor for a message as the exchange. It knows what
+of HTTP/2 (RFC 9113) a call needs: no padding, no compression, no redirects; what it does not know
+ends the call with an error.
 
     queue() ─▶ frames ─▶ as far as the server's windows reach ─▶ socket ─▶ frames ─▶ received()
 """

@@ -1,9 +1,9 @@
 """The full mix: all order types and terms, replaces, cancels, halts and auctions, as log entries.
 
-Room: drawing commands and their bytes, made once before anything is measured. The commands are
-those of the long property runs (`tests/properties/special_trader.py`), in two instruments whose
-prices meet all the time; every twentieth entry begins a call or ends it. An engine runs along, so
-that cancels and replaces name live orders; the tape is then the same for every engine.
+Drawing commands and their bytes, made once before anything is measured. The commands are those of
+the long property runs (`tests/properties/special_trader.py`), in two instruments whose prices meet
+all the time; every twentieth entry begins a call or ends it. An engine runs along, so that cancels
+and replaces name live orders; the tape is then the same for every engine.
 """
 
 from __future__ import annotations

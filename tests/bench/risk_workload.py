@@ -1,7 +1,7 @@
 """The plain workload with every risk check at work (R8): margin accounts, limits, rates, fees.
 
-Room: the settings. Each is looked at for every order, and none is reached: the orders and trades
-are those of the plain workload.
+The settings. Each is looked at for every order, and none is reached: the orders and trades are
+those of the plain workload.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Two nodes that replicate a log and have no engine: the stream's own figure.
 
-Room: replicators, TLS links, LMDB journals with fsync; the register is one value in memory, since
-it takes no part in a commit. Both nodes run in this process and share its interpreter.
+Replicators, TLS links, LMDB journals with fsync; the register is one value in memory, since it
+takes no part in a commit. Both nodes run in this process and share its interpreter.
 """
 
 from __future__ import annotations

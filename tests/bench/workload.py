@@ -1,7 +1,7 @@
 """The plain workload, seeded, as log entries.
 
-Room: commands and their bytes, made once before anything is measured. About 45 % new limits near
-the touch with power-law distance, 40 % cancels of a live order, 5 % replaces, 10 % marketable;
+Commands and their bytes, made once before anything is measured. About 45 % new limits near the
+touch with power-law distance, 40 % cancels of a live order, 5 % replaces, 10 % marketable;
 self-trade prevention on. Which orders live is learned from an engine that runs along, so that
 cancels and replaces hit; the tape is then the same for every engine.
 """

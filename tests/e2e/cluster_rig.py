@@ -1,6 +1,6 @@
 """Four nodes in one process over real sockets, identities and disks: the rig.
 
-Room: start, stop, wait. Nothing is replaced but the end of the process: faults are collected.
+Nothing is replaced but the end of the process: faults are collected.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """A course: the steps that one seed draws, against the engines that take them.
 
-Room: drawing. Commands are those of `tests/exchange/engine/native/whole_market.py`, over the whole
-command space; which orders, trades and sessions there are is learned from what the engines say.
-Equal seeds and lengths give equal steps, whatever the machine.
+Commands are those of `tests/exchange/engine/native/whole_market.py`, over the whole command space;
+which orders, trades and sessions there are is learned from what the engines say. Equal seeds and
+lengths give equal steps, whatever the machine.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A few steps that show the same as many: what is left out and still differs was not needed.
 
-Room: the search, by halves and then ever smaller parts, first over steps, then over the records of
-each entry. It knows no market.
+The search, by halves and then ever smaller parts, first over steps, then over the records of each
+entry. It knows no market.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """What two engines are put through, as values: entries, and moments at which they are compared.
 
-Room: steps, and the file that holds some: a line each, `entry TS_NS RECORD...` (records in hex) or
-the name of a check. A file is replayed by `make fuzz REPLAY=file`.
+Steps, and the file that holds some: a line each, `entry TS_NS RECORD...` (records in hex) or the
+name of a check. A file is replayed by `make fuzz REPLAY=file`.
 """
 
 from __future__ import annotations

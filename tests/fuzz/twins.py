@@ -1,8 +1,7 @@
 """Two engines that are fed the same steps, and the first thing in which they differ.
 
-Room: applying and comparing. Every batch is compared byte by byte; at checks the snapshots,
-digests, timers and all views are, and then an engine may go on as one restored from that snapshot.
-It draws nothing.
+Every batch is compared byte by byte; at checks the snapshots, digests, timers and all views are,
+and then an engine may go on as one restored from that snapshot. It draws nothing.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """All views of an engine, for comparing two: what queries and feeds would be told.
 
-Room: asking. Which orders, trades and accounts are asked for is fixed, whatever the market holds.
+Which orders, trades and accounts are asked for is fixed, whatever the market holds.
 """
 
 from __future__ import annotations

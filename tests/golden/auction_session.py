@@ -1,7 +1,7 @@
 """The part of the golden session about phases, auctions, schedules and market protection.
 
-Room: a script on one instrument of its own, played by `session.Session`; every command
-kind 50 to 53 is in it and brings about every event kind 40 to 49.
+A script on one instrument of its own, played by `session.Session`; every command kind 50 to 53 is
+in it and brings about every event kind 40 to 49.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The part of the golden session about the dark midpoint book.
 
-Room: a script on one instrument of its own, played by `session.Session`; command kind 80 is in it
-and it brings about event kinds 70 to 72.
+A script on one instrument of its own, played by `session.Session`; command kind 80 is in it and it
+brings about event kinds 70 to 72.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""How golden files are written and read; and whether they are to be written anew.
+"""How golden files are written and read; and whether they are to be written again.
 
-Room: the file formats. A `.hex` file is for eyes and diffs: a line with what it decodes to, then
-the bytes, 32 a line. A `.log` file holds entries, each as u32 length (little-endian) and bytes.
+A `.hex` file is for eyes and diffs: a line with what it decodes to, then the bytes, 32 a line. A
+`.log` file holds entries, each as u32 length (little-endian) and bytes.
 """
 
 from __future__ import annotations

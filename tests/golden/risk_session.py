@@ -1,7 +1,7 @@
 """The part of the golden session about money: limits, fees, margin, corrections, emergency close.
 
-Room: a script, played at the end of `session.Session`; every risk command is in it and brings about
-every risk event.
+A script, played at the end of `session.Session`; every risk command is in it and brings about every
+risk event.
 """
 
 from __future__ import annotations

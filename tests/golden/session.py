@@ -1,7 +1,7 @@
 """A varied trading session: every kind of command, scripted, among seeded orders.
 
-Room: making the session of `sessions/`. It runs when golden files are rewritten, never in a plain
-test run: there the file is the truth.
+Making the session of `sessions/`. It runs when golden files are rewritten, never in a plain test
+run: there the file is the truth.
 """
 
 from __future__ import annotations

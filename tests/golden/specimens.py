@@ -1,8 +1,8 @@
 """One record of each kind whose every byte tells where it came from.
 
-Room: values only, derived from the tables of `exchange.model.records`: numbers have a different
-byte in every place, strings hold the name of their field. So a field that moves, changes its width
-or its byte order changes the golden bytes.
+Values only, derived from the tables of `exchange.model.records`: numbers have a different byte in
+every place, strings hold the name of their field. So a field that moves, changes its width or its
+byte order changes the golden bytes.
 """
 
 from __future__ import annotations

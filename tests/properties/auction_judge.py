@@ -1,7 +1,7 @@
-"""Runs with auctions, judged from the events and a slow oracle (R2, R6, R7).
+"""Runs with auctions, checked from the events and a slow oracle (R2, R6, R7).
 
-Room: the comparison. It follows the events one by one, keeps the time priority that they imply, and
-at each uncross asks the oracle for price, volume and allocation.
+The comparison. It follows the events one by one, keeps the time priority that they imply, and at
+each uncross asks the oracle for price, volume and allocation.
 """
 
 from __future__ import annotations

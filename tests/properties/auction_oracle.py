@@ -1,6 +1,6 @@
 """A slow, obvious auction: the price by trying every limit, the allocation by two nested loops.
 
-Room: R6.2, R6.3 and R5 read aloud, for the property tests. It shares no code with the engine.
+R6.2, R6.3 and R5 read aloud, for the property tests. It shares no code with the engine.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Random orders of a lit and a dark market beside each other.
 
-Room: drawing commands. Members 1 and 2 trade in the dark, members 3 and 4 in the lit book of the
-same instrument, so that whatever crosses from one book to the other is a fault. Lit prices lie a
-few ticks around the middle: the midpoint moves, comes and goes all the time.
+Members 1 and 2 trade in the dark, members 3 and 4 in the lit book of the same instrument, so that
+whatever crosses from one book to the other is a fault. Lit prices lie a few ticks around the
+middle: the midpoint moves, comes and goes all the time.
 """
 
 from __future__ import annotations

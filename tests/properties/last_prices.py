@@ -1,6 +1,6 @@
 """The last price of each instrument, and what an auction refers to, told from events alone.
 
-Room: R1.2, R6.6 and R9.4 read aloud, for the property tests. It shares no code with the engine.
+R1.2, R6.6 and R9.4 read aloud, for the property tests. It shares no code with the engine.
 """
 
 from __future__ import annotations

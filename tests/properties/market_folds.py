@@ -1,7 +1,7 @@
 """What a consumer can know from events alone (R11.3), and the checks that each event allows.
 
-Room: folds over event records: displayed books, order states, positions. They never look at the
-engine; the properties compare them with its views.
+Folds over event records: displayed books, order states, positions. They never look at the engine;
+the properties compare them with its views.
 """
 
 from __future__ import annotations

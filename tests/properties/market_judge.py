@@ -1,8 +1,8 @@
-"""One run of the engine, judged after each command by folds that know nothing of it.
+"""One run of the engine, checked after each command by folds that know nothing of it.
 
-Room: the comparison. The oracle book says which effects must follow an acceptance (R4, R5),
-`MarketFolds` rebuilds depth, orders and positions from the events alone (R11.3); both must agree
-with the engine's views (I8, I9). A former engine may run on beside one restored from its snapshot.
+The oracle book says which effects must follow an acceptance (R4, R5), `MarketFolds` rebuilds depth,
+orders and positions from the events alone (R11.3); both must agree with the engine's views (I8,
+I9). A former engine may run on beside one restored from its snapshot.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """An independent price-time book, slow and obvious, as oracle of the matching rules (R4, R5).
 
-Room: one flat list of resting orders, searched anew for each execution. It shares no code and no
-data structure with the engine. What it is told is which commands were accepted; it then says, from
-the rulebook alone, which effects must follow, in order.
+One flat list of resting orders, searched again for each execution. It shares no code and no data
+structure with the engine. What it is told is which commands were accepted; it then says, from the
+rulebook alone, which effects must follow, in order.
 """
 
 from __future__ import annotations

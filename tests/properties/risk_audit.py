@@ -1,9 +1,9 @@
 """The auditor of R8: from events alone, what every account must have, and what must be reserved.
 
-Room: slow, obvious sums. It knows no code of the engine: cash is the sum of what trades, fees,
-deposits, corrections and variation moved; a position is the sum of trades and deliveries; what is
-reserved is counted over the live orders as their last event showed them, the two of an OCO on one
-side as one: the larger quantity, the larger notional.
+Slow, obvious sums. It knows no code of the engine: cash is the sum of what trades, fees, deposits,
+corrections and variation moved; a position is the sum of trades and deliveries; what is reserved is
+counted over the live orders as their last event showed them, the two of an OCO on one side as one:
+the larger quantity, the larger notional.
 """
 
 from __future__ import annotations

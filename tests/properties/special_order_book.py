@@ -1,10 +1,10 @@
 """An independent market of special orders, slow and obvious, as oracle of R3, R4 and R5.
 
-Room: one flat list of resting orders in time priority, searched anew for each execution; stops,
-pegs and all-or-none orders are plain scans. What executes whole or not at all is tried on a deep
-copy of the whole market, where the engine reckons (`availability.py`). It shares no code and no
-data structure with the engine: it is told accepted orders, replaces and departures of one
-instrument, and says which effects must follow, in order.
+One flat list of resting orders in time priority, searched again for each execution; stops, pegs and
+all-or-none orders are plain scans. What executes whole or not at all is tried on a deep copy of the
+whole market, where the engine reckons (`availability.py`). It shares no code and no data structure
+with the engine: it is told accepted orders, replaces and departures of one instrument, and says
+which effects must follow, in order.
 
 Size: one market in one file, so that it can be read against the rulebook from top to bottom.
 """

@@ -1,7 +1,7 @@
 """Random orders with terms, for long runs: most of them make sense, some do not.
 
-Room: drawing commands. Prices lie within a few ticks of each other, so that stops trigger, pegs
-follow, icebergs refresh and all-or-none orders find their whole quantity again and again.
+Prices lie within a few ticks of each other, so that stops trigger, pegs follow, icebergs refresh
+and all-or-none orders find their whole quantity again and again.
 """
 
 from __future__ import annotations

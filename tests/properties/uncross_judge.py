@@ -1,12 +1,11 @@
-"""Each uncross of a run, judged by trying every price, with every order type (R6.2, R6.3, R5).
+"""Each uncross of a run, checked by trying every price, with every order type (R6.2, R6.3, R5).
 
-Room: who takes part, told from the events alone, and the comparison with `auction_oracle.py`. Price
-and surplus must be those of the brute force, unless an account's reach or position bounds what it
+Who takes part, told from the events alone, and the comparison with `auction_oracle.py`. Price and
+surplus must be those of the brute force, unless an account's reach or position bounds what it
 executes (`test_auction.py` and scenarios have those), and nobody who is left over may have been
-passed over.
-The allocation is compared trade by trade where the events tell everything that it depends on: not
-where an order has moved in its queue unseen, where a reduce-only order is cut on the way, or where
-an account's reach bounds a market order.
+skipped. The allocation is compared trade by trade where the events tell everything that it depends
+on: not where an order has moved in its queue unseen, where a reduce-only order is cut on the way,
+or where an account's reach bounds a market order.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""One run over the whole command space, judged after every entry from its events alone.
+"""One run over the whole command space, checked after every entry from its events alone.
 
-Room: the comparison, for R11 and the invariants I3, I8 and I9. After each entry:
+The comparison, for R11 and the invariants I3, I8 and I9. After each entry:
 
 - R11.1, R11.3: event numbers without gaps, the order of the events of each command, one at least;
 - R11.2: quantities add up in every event; what the engine shows of an order is its last event;
 - I8: depth, best prices, phases and positions rebuilt from events are those that the engine shows;
-- I9: no book is crossed in CONTINUOUS; no plain order is passed over by price or by time;
+- I9: no book is crossed in CONTINUOUS; no plain order is skipped by price or by time;
 - I9: money, positions and reservations are the sums of what the events moved (`RiskAudit`);
 - R8.11: no trade overdraws a cash account;
 - R9.4: the last price is that of the newest trade that stands;

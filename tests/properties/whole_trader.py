@@ -1,9 +1,9 @@
 """Random commands of every kind the log knows, in a small world where they meet.
 
-Room: drawing. Orders with every type, time in force and instruction come from `SpecialTrader`; here
-they get other accounts, instruments and the auction times in force, and the operators do everything
-that operators can. `chance` may be a `random.Random`, or one that Hypothesis drives and shrinks. A
-kind without a row in `_OPERATORS` is drawn from its layout, so that a new one is never forgotten.
+Orders with every type, time in force and instruction come from `SpecialTrader`; here they get other
+accounts, instruments and the auction times in force, and the operators do everything that operators
+can. `chance` may be a `random.Random`, or one that Hypothesis drives and shrinks. A kind without a
+row in `_OPERATORS` is drawn from its layout, so that a new one is never forgotten.
 """
 
 from __future__ import annotations

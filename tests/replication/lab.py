@@ -1,7 +1,7 @@
 """A cluster of sans-io replicas in one process: perfect links, register and disks, by hand.
 
-Room: performs effects at once and in order; time moves only by `run`. Links and disks can be cut
-by the test. It checks nothing.
+Performs effects at once and in order; time moves only by `run`. Links and disks can be cut by the
+test. It checks nothing.
 """
 
 from __future__ import annotations

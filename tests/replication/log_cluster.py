@@ -1,8 +1,8 @@
 """Whole replicators in one process: real threads and machines, links and register in memory.
 
-Room: the rig. Journals are in-memory twins; a restart is a new replicator on the old journal.
-Nothing of the protocol is replaced; the register is one value behind a lock, as linearizable as
-the real one, and can be cut off from a node.
+Journals are in-memory twins; a restart is a new replicator on the old journal. Nothing of the
+protocol is replaced; the register is one value behind a lock, as linearizable as the real one, and
+can be cut off from a node.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """A register cluster in one thread: simulated clock, seeded chance, links that break.
 
-Room: two kinds of voters behind one face, so that every experiment runs against both. `bare` is
-pysyncobj as it comes, on a journal that never loses anything; `ours` is `RaftCore` on a disk that
-loses what was not synced and may tear the last write. Commands are opaque bytes; an
-acknowledged one is one that its proposer was told of.
+Two kinds of voters behind one face, so that every experiment runs against both. `bare` is pysyncobj
+as it comes, on a journal that never loses anything; `ours` is `RaftCore` on a disk that loses what
+was not synced and may tear the last write. Commands are opaque bytes; an acknowledged one is one
+that its proposer was reported of.
 """
 
 from __future__ import annotations

@@ -4,11 +4,11 @@
     python -m tests.replication.register_search --seeds 200 --load order --bare    # loses
     python -m tests.replication.register_search --seed 17 --load order             # one again
 
-Room: faults and load from a seed, and the verdict. Loads: `order` keeps many commands under way
-and resends them in messages of 300 bytes, so that a resend spans several (the condition under
-which the bare library loses); `register` makes a change now and then, in messages of any size, and
-breaks more; `emptied` is `register` with disks that are emptied, one at a time, `restored` with
-disks that get an old copy of themselves, while the two others hold everything.
+Faults and load from a seed, and the verdict. Loads: `order` keeps many commands in flight and
+resends them in messages of 300 bytes, so that a resend spans several (the condition under which the
+bare library loses); `register` makes a change now and then, in messages of any size, and breaks
+more; `emptied` is `register` with disks that are emptied, one at a time, `restored` with disks that
+get an old copy of themselves, while the two others hold everything.
 """
 
 from __future__ import annotations

@@ -3,10 +3,10 @@
     python -m tests.sanitize                  all native tests, golden sessions, some fuzz
     python -m tests.sanitize PYTEST-ARGUMENT  something else, `-k capture` for one
 
-Room: the sources are copied to `build/sanitize`, the extensions built there with AddressSanitizer,
-UBSan and the assertions of libstdc++ (`setup.py`, SANITIZED), and pytest run there with the
-sanitizers' libraries loaded before Python. What one of them finds ends the run with its report.
-Leaks are not looked for: CPython leaves at its end what it no longer needs.
+The sources are copied to `build/sanitize`, the extensions built there with AddressSanitizer, UBSan
+and the assertions of libstdc++ (`setup.py`, SANITIZED), and pytest run there with the sanitizers'
+libraries loaded before Python. What one of them finds ends the run with its report. Leaks are not
+looked for: CPython leaves at its end what it no longer needs.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The native engine behind the engine port: bytes go to C++, views come back as rows.
 
-Room: translation. `_core` is the C++ module; nothing of the market is decided here. Importing this
-module raises ImportError where the extension was not built (`exchange.engine.build` falls back).
+Importing it raises ImportError if the extension is not built.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""A snapshot that a child process of the native engine writes (`src/capture.hpp`).
-
-Room: translation. Its bytes lie in a memory file and are never copied into Python's memory.
-"""
+"""A snapshot that a forked child writes to a memory file, never copied into Python."""
 
 from __future__ import annotations
 

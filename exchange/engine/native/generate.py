@@ -1,8 +1,6 @@
-"""The text of `src/records.gen.hpp`: the byte layouts of the model as C++ structs.
+"""Generate `exchange/include/records.gen.hpp` from the model's byte layouts.
 
-Room: translation of the tables (`exchange.model.records`, the snapshot's rows and the rows of
-native queries) into C++. No layout is written twice by hand: `make layouts` writes the file, and
-`tests/exchange/engine/native/test_layouts.py` fails when it differs from the tables.
+`make layouts` writes the file, and a test checks that it is current.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Rows in which the native engine answers queries: their tables, and nothing else.
-
-Room: what the port's views show beyond records that exist already. They travel inside the process
-only; no log and no snapshot holds them.
-"""
+"""Layouts of the native engine's query results. They are never stored."""
 
 from __future__ import annotations
 

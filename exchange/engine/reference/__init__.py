@@ -1,4 +1,4 @@
-"""The reference engine: the executable specification, one chapter of the RULEBOOK a file.
+"""The reference engine: the executable specification of docs/rulebook.md.
 
     engine.py ── record ──▶ new_order  cancel  replace  mass_cancel       R3 R4 R10
         │                        └─▶ ladder  matching  departure          R4 R5 R8
@@ -6,8 +6,5 @@
         └─────────────────▶ admin ─▶ refdata  phase  killswitch ...        R1 R2 R7.4 R9
                                  every chapter: state in, events out (emitter)
 
-`state.py` holds everything, `canonical.py` gives it bytes, `queries.py` reads it; after each
-command and timer `triggers.py` does what it set in motion. `docs/architecture.md` tells which rule
-is
-where.
+`state.py` holds the state, `snapshot/` encodes it and `queries.py` reads it.
 """

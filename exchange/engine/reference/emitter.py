@@ -1,6 +1,6 @@
 """The events of one entry, encoded in emission order.
 
-Room: collecting and ordering (R11.1). A chapter emits its events as they happen; phase changes are
+Collecting and ordering (R11.1). A rule module emits its events as they happen; phase changes are
 held back, and `finish` closes each command with LevelChanged, BboChanged and then PhaseChanged.
 """
 

@@ -1,7 +1,7 @@
-"""The reference engine: the engine port over the chapters of this package.
+"""The reference engine's implementation of the `Engine` protocol.
 
-Room: dispatch. `apply` checks the entry, moves time, fires due timers and hands each command to
-its chapter; it judges nothing itself. Rules fixed here:
+`apply` checks the entry, moves time, fires due timers and hands each command to its rule module; it
+checks nothing itself. Rules fixed here:
 
 - An entry is taken only if its head is sound (CRC, format, length), its log_index is the next one
   and its records add up, checked in this order: UNREADABLE, OUT_OF_ORDER, UNREADABLE. Otherwise

@@ -1,7 +1,4 @@
-"""Where a command comes from: what its log record says besides its content.
-
-Room: one value. The member is part of the content (R1.5); the session is not (R10.1).
-"""
+"""A command's metadata. The session is not part of its content (R10.1)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Read-only views of the state (the query half of the engine port).
-
-Room: reading. Nothing here changes anything; lists are in the order that the port promises.
-"""
+"""Read-only views of the state (the query half of the engine port)."""
 
 from __future__ import annotations
 

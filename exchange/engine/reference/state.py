@@ -1,8 +1,8 @@
 """The whole mutable state of the engine, and the mutations that keep its indexes in step.
 
-Room: data. Nothing that outlives a command is kept anywhere else, so `canonical.py` needs only
-this. Rules live in the chapter files; here stands what must never come apart: an order in its
-queue, in the open-order indexes and in the timers.
+Nothing that outlives a command is kept anywhere else, so `canonical.py` needs only this. Rules live
+in the rule module files; here stands what must never come apart: an order in its queue, in the
+open-order indexes and in the timers.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Who may call, and what ends it.
+"""Authentication, authorisation and per-caller limits.
 
 | file                                              | noun                                       |
 |---------------------------------------------------|--------------------------------------------|

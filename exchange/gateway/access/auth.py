@@ -1,6 +1,4 @@
-"""How callers prove who they are: open metadata, bearer tokens, client certificates.
-
-Room: metadata and TLS facts into a `Principal`; what it may do is `principal.py`.
+"""Authenticate callers by open metadata, bearer token or client certificate.
 
 | mode        | proof                                            | where                           |
 |-------------|--------------------------------------------------|---------------------------------|
@@ -9,10 +7,8 @@ Room: metadata and TLS facts into a `Principal`; what it may do is `principal.py
 | token       | `authorization: Bearer TOKEN`                    | `auth.token_file`               |
 | certificate | `member:NAME` / `operator:NAME` in SAN or CN     | `tls.client_ca_file`            |
 
-In open mode the metadata is believed, and a call that needs an operator and names none is made by
-operator "local". With a client CA the metadata of open mode is never believed. Where both token and
-certificate are given, the token counts. Who names another member or operator than he proves is
-refused: else an order that was meant for one would be entered for the other.
+Open mode trusts the metadata and defaults the operator to "local", unless a client CA is set. A
+token takes precedence over a certificate. Metadata that contradicts the credential is refused.
 
 Token file (TOML; keep it readable by the node only; two entries may share a name, so that tokens
 can be changed without a gap; a running node takes over what changes, `token_watch.py`):

@@ -1,7 +1,4 @@
-"""How much of the server one caller may take at a time, so that others get their share.
-
-Room: counts, and turns for queries; who calls is `auth.py`'s. What waits for the log has shares of
-its own (`exchange/sequencer`).
+"""Per-caller limits on concurrent calls, streams and queries.
 
 | what                            | bound                 | at the bound                    |
 |---------------------------------|-----------------------|---------------------------------|

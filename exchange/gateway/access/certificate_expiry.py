@@ -1,8 +1,4 @@
-"""When the certificates of the public API end, and the alarm before it.
-
-Room: reading dates, with the standard library's TLS alone; the links between nodes ask here too. A
-client that meets an ended certificate goes away, from all nodes on the same day.
-"""
+"""Read certificate expiry dates and raise an alarm in advance."""
 
 from __future__ import annotations
 

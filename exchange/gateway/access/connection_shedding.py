@@ -1,8 +1,7 @@
-"""Calls of many connections: where there are too many, the connection with most of them ends.
+"""Close the connection with the most calls when too many are open.
 
-Room: counts. A bound that refuses newcomers would let those who came first keep out everybody: a
-member's client begins with a question about the node's health, which carries no credentials.
-Whoever has no more calls than such a client stays: then it is up to `callers.py` to refuse.
+Refusing newcomers would lock out members, whose first call is an anonymous health check.
+Connections with only a few calls are never closed.
 """
 
 from __future__ import annotations

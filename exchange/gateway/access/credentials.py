@@ -1,6 +1,4 @@
-"""Everything by which node and callers know each other, also when it changes while the node runs.
-
-Room: which of them a configuration asks for, and one look at all their files.
+"""Load and reload the certificates, tokens and revocation lists of a node.
 
 | file                                                 | what a change does                   |
 |------------------------------------------------------|--------------------------------------|

@@ -1,8 +1,4 @@
-"""The end of a connection from this side, for which gRPC's Python API has no call.
-
-Room: from a peer's name, as gRPC gives it, to the socket among those of this process, and its end.
-gRPC then finds the connection closed and cancels its calls.
-"""
+"""Close a client's socket by its peer name, which gRPC's Python API cannot do."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""File descriptors: connections take most of them, some stay for the node's own files and links.
-
-Room: two numbers of the process. Whoever can reach the port can open connections before he says who
-he is; without a bound they take the last descriptor, and the node can open no file any more.
-"""
+"""Limit connections so that file descriptors remain for the node's files and links."""
 
 from __future__ import annotations
 

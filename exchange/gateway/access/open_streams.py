@@ -1,7 +1,7 @@
-"""Streams that are open, and what proved their callers: asked again when credentials change.
+"""Reauthenticate open streams when credentials change.
 
-Room: who is cut off. A stream ends as if its client had gone, so that a session's end is in the log
-and its orders are canceled if it asked for that; then its client is told why.
+A revoked stream ends like a disconnect, so cancel-on-disconnect applies. The client then gets the
+reason.
 """
 
 from __future__ import annotations

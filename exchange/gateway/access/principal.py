@@ -1,7 +1,6 @@
-"""Who calls, and what they may: members trade and read their own, operators administrate.
+"""The authenticated principal and its permissions.
 
-Room: the principal and the permission questions. How a caller proves who it is: `auth.py`. Whether
-a member may trade now (disabled, killed) is the engine's question.
+The engine decides whether a member may trade at the moment.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
-"""Which certificates count no more before they end: revocation lists (RFC 5280, PEM).
+"""Certificate revocation lists (RFC 5280, PEM).
 
-Room: reading the lists of a file, one for each authority, and comparing. gRPC for Python cannot,
-and TLS in the links between nodes would refuse everybody once a list was not renewed in time.
+gRPC for Python cannot read them, and TLS would refuse everyone once a list expired.
 
-Here a list whose time is over still counts: who was revoked stays so, and the others go on trading.
-That nobody hears of later revocations is an alarm.
+Here an expired list still applies and raises an alarm.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Callers whose certificate was revoked are refused, whatever else they prove.
-
-Room: one authenticator in front of another. gRPC for Python cannot read revocation lists while it
-shakes hands, so each call is refused instead.
-"""
+"""Refuse each call made with a revoked certificate; gRPC cannot do so in the handshake."""
 
 from __future__ import annotations
 

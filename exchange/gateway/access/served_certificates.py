@@ -1,8 +1,6 @@
-"""What the public API proves itself with, and whose certificates of clients it believes.
+"""The API's TLS credentials, reloaded when their files change.
 
-Room: from the files of `[tls]` to gRPC's credentials, at the start and whenever the files change.
-gRPC asks before every handshake whether there is something new; connections that are open stay.
-Files that do not fit each other change nothing, and are an alarm.
+Open connections stay. Mismatched files change nothing and raise an alarm.
 """
 
 from __future__ import annotations

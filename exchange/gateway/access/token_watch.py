@@ -1,8 +1,4 @@
-"""The token file while the node runs: who is struck out there is known no more.
-
-Room: when to read it again. A file that cannot be used changes nothing, and is an alarm: whoever
-wrote it believes that a token is gone.
-"""
+"""Reload the token file. An unusable file changes nothing and raises an alarm."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Calls whose callers show no valid credentials: when they are heard, and how many at a time.
+"""Queue and rate-limit unauthenticated calls.
 
-Room: order and pace. A refusal takes as much of the event loop as an order: ten thousand of them
-held up everybody for ten seconds. Here they wait, and members pass them.
+A refusal costs the event loop as much as an order, so members' calls go first.
 
     within the rate   at once
     above it          one after the other at the rate, each connection in turn: whoever opens

@@ -1,8 +1,8 @@
 """The order codec in native code: the same answers as the Python codec, which stays its oracle.
 
-Room: keeps the table of names up to date and hands messages over. What the native code does not
-take (malformed bytes, groups, text beyond ASCII, busts and corrections) goes to the Python codec as
-it came, so that errors have one wording.
+Keeps the table of names up to date and hands messages over. What the native code does not take
+(malformed bytes, groups, text beyond ASCII, busts and corrections) goes to the Python codec as it
+came, so that errors have one wording.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What the services of the API do: a class for each, and what it asks of engine and feeds.
+"""The gRPC servicers.
 
 | file                                              | of                                         |
 |---------------------------------------------------|--------------------------------------------|

@@ -1,9 +1,4 @@
-"""AdminService: operators change instruments, members, accounts and the state of the market.
-
-Room: reference data here; sessions, halts and kill switches are mixed in from `market_control.py`.
-One method per RPC: who calls, translate, submit, tell. The operator's name is in every command; the
-engine decides.
-"""
+"""AdminService: operators change instruments, members, accounts and the state of the market."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""AdminService: phases, trading rules, schedules and the index (RULEBOOK R2, R6, R7).
-
-Room: one method per RPC, to the command of the model and back; what they may be is the engine's.
-"""
+"""AdminService: phases, trading rules, schedules and the index (RULEBOOK R2, R6, R7)."""
 
 from __future__ import annotations
 

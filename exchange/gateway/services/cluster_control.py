@@ -1,8 +1,4 @@
-"""The operator's half of ClusterService: who leads, who is kept out, what the dr node does.
-
-Room: one method per RPC that steers the cluster; each needs an operator and says in the node's log
-who asked for what and why. A node that runs alone refuses all of them (NOT_A_CLUSTER).
-"""
+"""ClusterService: transfer, fencing and DR operations. Each is logged with its operator."""
 
 from __future__ import annotations
 

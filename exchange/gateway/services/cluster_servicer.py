@@ -1,7 +1,7 @@
 """ClusterService: state of the nodes, digests, snapshots.
 
-Room: one method per RPC that looks; those that steer are in `cluster_control.py`. GetStatus needs
-no principal, the others need an operator.
+One method per RPC that looks; those that steer are in `cluster_control.py`. GetStatus needs no
+principal, the others need an operator.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""DarkService: the rules of dark books, and their indications of interest.
-
-Room: one method per RPC. The engine decides what rules may be; no message here names a member or an
-open quantity.
-"""
+"""DarkService: the rules of dark books, and their indications of interest."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """LedgerService: entries and balances of the ledger.
 
-Room: one method per RPC, and who may see which side: a member sees its own accounts and the house,
-never whom it traded with. What an event books is `exchange.ledger`'s.
+A member sees its own accounts and the house's, never a counterparty.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Waiting on a feed with a heartbeat: the newest items, or the news that there are none.
+"""Wait for a feed's next items or a heartbeat.
 
-Room: one wait. What is told as "everything up to seq" must really have been told: after an idle
-period the queue is looked at once more, without waiting, with the seq taken before that look.
+A heartbeat's seq is read before a last look at the queue, so it never covers an unsent item.
 """
 
 from __future__ import annotations

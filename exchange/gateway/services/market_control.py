@@ -1,8 +1,4 @@
-"""AdminService: trading sessions, halts, kill switches and the operator's mass cancel.
-
-Room: one method per RPC that moves the market as a whole. Each takes a request_id and, where the
-rule book asks for one, a reason; `validate_only` answers how many orders would be canceled.
-"""
+"""AdminService: trading sessions, halts, kill switches and the operator's mass cancel."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Reads of OrderService: orders of the trading day and positions.
 
-Room: questions to the engine between two entries, and their answers. A member finds its own only;
-another member's order is not found, as one that does not exist.
+Questions to the engine between two entries, and their answers. A member finds its own only; another
+member's order is not found, as one that does not exist.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The orders of the trading day by order_id, in slices.
 
-Room: how much of the engine's time a list may take. The engine stands still while it is asked, so
-each slice is a question of its own, and the market goes on in between. An order that changes
-meanwhile is told as it is when its slice comes.
+A query pauses the engine, so each slice is a separate query and shows its own moment.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""OrderService: order entry one by one, and the order session.
-
-Room: one method per RPC that changes orders, and the stream of what becomes of them; queries of a
-member are mixed in from `order_queries.py`. No rule of the market lives here.
-"""
+"""OrderService: order entry one by one, and the order session."""
 
 from __future__ import annotations
 

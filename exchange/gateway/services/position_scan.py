@@ -1,8 +1,4 @@
-"""Positions by account and instrument, in slices.
-
-Room: how much of the engine's time a page may take; as `order_scan.py`, for accounts. A position
-that changes meanwhile is told as it is when its slice comes.
-"""
+"""List positions in slices, as `order_scan.py` lists orders."""
 
 from __future__ import annotations
 

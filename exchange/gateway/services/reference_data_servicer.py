@@ -1,7 +1,4 @@
-"""ReferenceDataService: the instruments, with phase and last trade.
-
-Room: one method per RPC. Needs no principal.
-"""
+"""ReferenceDataService: the instruments, with phase and last trade."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""RiskService: limits, money, fees, corrections, emergency close, portfolios (R8, R9.3, R9.4).
-
-Room: one method per RPC: who calls, translate, submit, tell. The engine decides.
-"""
+"""RiskService: limits, money, fees, corrections, emergency close, portfolios (R8, R9.3, R9.4)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""The choice of the order codec by name.
-
-Room: the one place that knows which implementations there are, and which of them are built here:
-the native one is an optional extension. `AUTO` is the native codec where it is built, else the
-Python codec; both give the same bytes, so the choice is one of speed alone.
-"""
+"""Build an order codec by name. `AUTO` prefers the native one; both give the same bytes."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""How many commands a session message holds, told before the message is read.
-
-Room: one walk over the outermost fields, which ends at the bound. An empty command takes two bytes:
-to read a megabyte of them takes as long as hundreds of orders, for a message that is refused.
-"""
+"""Count a session message's commands without parsing it, to refuse oversized ones cheaply."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
 """The codec of order sessions and streams: raw gRPC bytes <-> command records and events.
 
-Room: the port `OrderCodec` and its implementation on the generated protobuf classes. A session
-message is handed over as it came and the answer is given as it goes, so that a codec in native code
-can take the place of this one; this one is its specification.
+The port `OrderCodec` and its implementation on the generated protobuf classes. A session message is
+handed over as it came and the answer is given as it goes, so that a codec in native code can take
+the place of this one; this one is its specification.
 
 A command that cannot be translated gets a `CommandFault` as its result; the other commands of the
-message are carried out. Results stand in the order of the commands. Protobuf's own rule that
+message are executed. Results stand in the order of the commands. Protobuf's own rule that
 concatenated messages merge lets answers of one log entry be joined without being read again.
 """
 

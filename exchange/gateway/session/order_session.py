@@ -1,11 +1,11 @@
-"""The order session around its machine: reads the stream, feeds the log, writes the answers.
+"""The I/O shell of an order session: read the stream, submit commands, write results.
 
     reader task:  stream -> codec.decode -> core.submit_to (which tells the message) -> queue
     writer:       queue, in order -> codec.encode -> stream; what is done is joined by log entry
 
-Room: tasks and flow control of one session. That the session begins and ends are entries in the
-log (RULEBOOK R9.2): SessionOpened before LogonAck, SessionClosed after the stream ended, however it
-ended. Commands that were submitted before the end come before it in the log.
+That the session begins and ends are entries in the log (RULEBOOK R9.2): SessionOpened before
+LogonAck, SessionClosed after the stream ended, however it ended. Commands that were submitted
+before the end come before it in the log.
 """
 
 from __future__ import annotations

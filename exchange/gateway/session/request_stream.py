@@ -1,8 +1,7 @@
-"""The messages of a client's stream, and how to refuse the stream so that the client hears why.
+"""Read a client stream, and refuse it so that the client sees the reason.
 
-Room: one iterator. gRPC's asyncio client reports INTERNAL, "Internal error from Core", in place of
-the status that it got, if the status comes while it writes. A client begins by writing: who refuses
-a stream unread therefore hears the first message before he answers.
+gRPC's asyncio client reports INTERNAL if a status arrives while it writes. So the first message is
+read before refusing.
 """
 
 from __future__ import annotations

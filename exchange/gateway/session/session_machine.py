@@ -1,7 +1,4 @@
-"""The order session as a machine without I/O: what may come when, and how much.
-
-Everything that decides about a session's course lives here; the streams and tasks around it are
-`order_session.py`.
+"""The order session's state machine, without I/O.
 
     AWAIT_LOGON --logon--> ACTIVE --end--> ENDED
 

@@ -1,4 +1,4 @@
-"""Between the messages of the API and the values of the model: both ways.
+"""Translate between API messages and model values.
 
 | file                                              | noun                                       |
 |---------------------------------------------------|--------------------------------------------|

@@ -1,8 +1,8 @@
 """Administrative messages into model values and back.
 
-Room: instruments with their update mask, targets of kill switches, scopes of halts; and the API
-form of instruments, members, accounts and kill switches. A name that is not known becomes
-an `UnknownId`, which the engine refuses: 0 would mean "all".
+Instruments with their update mask, targets of kill switches, scopes of halts; and the API form of
+instruments, members, accounts and kill switches. A name that is not known becomes an `UnknownId`,
+which the engine refuses: 0 would mean "all".
 """
 
 from __future__ import annotations

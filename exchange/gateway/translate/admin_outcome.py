@@ -1,8 +1,4 @@
-"""What came of an administrative command: accepted or refused, and its effects, from its events.
-
-Room: reading outcomes; a refusal becomes the ClientFault whose reason is the RejectReason's name
-(the status table knows them all).
-"""
+"""Read an admin command's outcome from its events. A rejection becomes a ClientFault."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Enum numbers across the border between model and generated stubs.
-
-Room: one cast. The numbers of both sides are equal (a test compares them), but the stubs give each
-API enum a type of its own that plain integers do not have.
-"""
+"""Cast model enum numbers to the stubs' enum types."""
 
 from __future__ import annotations
 

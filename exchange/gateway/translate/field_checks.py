@@ -1,8 +1,4 @@
-"""Checks of single request fields: what passes has bytes in the log, what does not has a name.
-
-Room: ranges that the encoding needs, so that encoding a translated command cannot fail. Whether a
-value makes sense in the market (tick, lot, band, phase) is the engine's question, never asked here.
-"""
+"""Check that request fields can be encoded. The engine checks market rules."""
 
 from __future__ import annotations
 

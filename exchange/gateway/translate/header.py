@@ -1,7 +1,4 @@
-"""The response header: where and as of when.
-
-Room: one function; every response of every service carries what it gives.
-"""
+"""The header of every response."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Money at the edge: cash units as decimal numbers of currency units, exactly.
-
-Room: two functions. A cash unit is 1e-18 of the currency; the text has up to 18 decimal places and
-no exponent.
-"""
+"""Convert cash units (1e-18) to and from exact decimal strings."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What a read names: found by its name, or refused with it.
-
-Room: lookups. Commands leave unknown names to the engine, which refuses them in the log.
-"""
+"""Resolve names in queries. Commands leave unknown names for the engine to reject."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Order entry messages into commands of the log.
 
-Room: names become ids, fields are checked for range, the member comes from the authenticated
-principal (RULEBOOK R1.5). No rule of the market lives here: an unknown symbol or account becomes
-id 0 and the engine refuses it with a report.
+Names become ids, fields are checked for range, the member comes from the authenticated principal
+(RULEBOOK R1.5). No rule of the market lives here: an unknown symbol or account becomes id 0 and the
+engine refuses it with a report.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Page tokens: where the next page of a list begins, bound to the filters of the list.
 
-Room: the opaque text of `page_token` (AIP-158). It holds no state of the server.
+The opaque text of `page_token` (AIP-158). It holds no state of the server.
 
 | offset | type | field   | meaning                                                             |
 |--------|------|---------|---------------------------------------------------------------------|

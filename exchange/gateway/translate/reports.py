@@ -1,8 +1,8 @@
 """Events into execution reports, for one member, from one event at a time.
 
-Room: the only writer of `ExecutionReport` and `MassCancelReport`. Stateless: every order event
-carries the whole order (`exchange.model.event`), names come from the directory. A member sees its
-own side of a trade and nothing of the other.
+The only writer of `ExecutionReport` and `MassCancelReport`. Stateless: every order event carries
+the whole order (`exchange.model.event`), names come from the directory. A member sees its own side
+of a trade and nothing of the other.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Messages of RiskService into model values and back.
 
-Room: names to ids (`UnknownId` where there is none, which the engine refuses), amounts to cash
-units (`money.py`), ranges that the log's encoding needs.
+Names to ids (`UnknownId` where there is none, which the engine refuses), amounts to cash units
+(`money.py`), ranges that the log's encoding needs.
 """
 
 from __future__ import annotations

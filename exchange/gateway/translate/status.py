@@ -1,9 +1,9 @@
-"""The one table from errors to gRPC status; every answer but OK is made here.
+"""Map errors to gRPC statuses.
 
-Room: error -> (code, message, details). Every status carries `google.rpc.ErrorInfo` with a reason
-of the tables below and domain `lockstep.exchange`; `BadRequest` names the field at fault,
-`RetryInfo` says when to come back. The reasons are part of the API: docs/api.md lists them, a
-test compares. A refusal by the market is no error: it is a report (RULEBOOK R11, `reports.py`).
+Every status carries `google.rpc.ErrorInfo` with a reason of the tables below and domain
+`lockstep.exchange`; `BadRequest` names the field at fault, `RetryInfo` says when to come back. The
+reasons are part of the API: docs/api.md lists them, a test compares. A refusal by the market is no
+error: it is a report (RULEBOOK R11, `reports.py`).
 """
 
 from __future__ import annotations

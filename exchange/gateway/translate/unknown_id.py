@@ -1,8 +1,4 @@
-"""Ids that stand for what nobody knows, and remember what the request called it.
-
-Room: the way of a name through a command, so that a refusal can tell it. The engine refuses such
-commands in the log, and it knows ids only.
-"""
+"""Placeholder ids for unknown names, which keep the name for the error message."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What to say where a phase does not allow a step: which phase it is, or what would have to be.
-
-Room: one text. The engine refuses such commands with a symbol at most; phases are in the directory.
-"""
+"""Explain a WRONG_PHASE rejection with the current or required phase."""
 
 from __future__ import annotations
 

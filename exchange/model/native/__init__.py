@@ -1,1 +1,1 @@
-"""What event batches hold, told in native code; `exchange.model.event_scan` is its face."""
+"""The native event scanner behind `exchange.model.event_scan`."""

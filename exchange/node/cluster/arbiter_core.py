@@ -1,8 +1,4 @@
-"""What the gateway finds behind it on a node without a market.
-
-Room: the gateway's `StatusCore` where there is nothing to trade and nothing to read: identity and
-status rows are told, everything else is refused by name (NODE_HAS_NO_MARKET).
-"""
+"""The arbiter's `StatusCore`: it reports status and refuses the rest (NODE_HAS_NO_MARKET)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The arbiter: a vote in the register and nothing else.
-
-Room: part of the composition root. It keeps no order log and has no engine, so it is a cheap
-machine in a third place; its API tells how the cluster is (GetStatus) and nothing of the market.
-"""
+"""The arbiter: a register voter with no order log or engine."""
 
 from __future__ import annotations
 

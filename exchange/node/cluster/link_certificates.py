@@ -1,7 +1,7 @@
 """The certificates of the links between nodes, at the start and when they change.
 
-Room: from the files of `[cluster.tls]` to the identity that the links shake hands with. Links that
-are open stay. Files that do not fit each other change nothing, and are an alarm.
+From the files of `[cluster.tls]` to the identity that the links shake hands with. Links that are
+open stay. Files that do not fit each other change nothing, and are an alarm.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Links and register of a node as its configuration says.
-
-Room: from `[cluster]` to what `replication` takes; data nodes, DR and arbiter use the same.
-"""
+"""Build a node's links and register from its configuration."""
 
 from __future__ import annotations
 

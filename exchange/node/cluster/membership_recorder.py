@@ -1,8 +1,7 @@
 """Changes of the register, written into the log by the primary that made them.
 
-Room: a queue and one task. The record is for the audit; that it cannot be written, since the
-leadership ended meanwhile, is told in the node's log and harms nobody: the register itself is the
-truth. Event loop thread.
+The record is for audit only. If leadership ends first, the failure is logged; the register stays
+authoritative. Event loop thread.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A node of a cluster that keeps the order log: data node or DR.
 
-Room: part of the composition root: builds links, register, replica, replicator and market, in
-this order, and stops them in the reverse one. Who leads is not decided here.
+Part of the composition root: builds links, register, replica, replicator and market, in this order,
+and stops them in the reverse one. Who leads is not decided here.
 
 A snapshot of another node is installed between two markets: the old one closes, log and state are
 replaced, a new one opens from there.

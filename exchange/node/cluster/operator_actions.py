@@ -1,8 +1,4 @@
-"""What operators do to a cluster, on the node that they ask.
-
-Room: the gateway's `ClusterControl` over the replicator: checks that can be made here, the request,
-and its answer as the API's refusals. Event loop thread.
-"""
+"""Implement the gateway's `ClusterControl` on the replicator. Event loop thread."""
 
 from __future__ import annotations
 

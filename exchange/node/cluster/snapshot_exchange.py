@@ -1,7 +1,7 @@
-"""Snapshots that travel between nodes: given away chunk by chunk, taken in, put in place.
+"""Send, receive and install snapshots between nodes.
 
-Room: the `SnapshotPort` of replication over the stores of one data directory. What is installed
-was verified byte for byte; the log keeps nothing that is not in the snapshot or after it.
+The `SnapshotPort` of replication over the stores of one data directory. What is installed was
+verified byte for byte; the log keeps nothing that is not in the snapshot or after it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The status rows of a cluster as one node knows them: itself first, then every other node.
 
-Room: from the replica's figures to `NodeStatus`. What only a node itself knows (process, memory,
-open orders) is empty in the rows of others: ask that node.
+From the replica's figures to `NodeStatus`. What only a node itself knows (process, memory, open
+orders) is empty in the rows of others: ask that node.
 """
 
 from __future__ import annotations

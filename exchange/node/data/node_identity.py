@@ -1,8 +1,7 @@
-"""What a node of a cluster knows of itself for good: incarnation, promised epoch, generation.
+"""A cluster node's durable identity: incarnation, promised epoch and generation.
 
-Room: names and encoding of these facts in the meta store; what they mean is `replication`. An
-incarnation belongs to a data directory: a new or wiped one gets another, so that nobody takes it
-for the copy that was there before (rule 3 of `docs/replication.md`).
+A new or wiped directory gets a new incarnation, so it is not mistaken for the old copy (rule 3 of
+`docs/replication.md`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Opening the data directory of a node as its configuration says.
 
-Room: who may open what is storage's; here it is asked besides whether the log was written under the
-rules of this build. Under others its replay would come to another state.
+Who may open what is storage's; here it is asked besides whether the log was written under the rules
+of this build. Under others its replay would come to another state.
 """
 
 from __future__ import annotations

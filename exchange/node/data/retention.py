@@ -1,9 +1,7 @@
-"""What a node keeps of its log: which entries may go, by the limits of the `[retention]` table.
+"""Decide which log entries `[retention]` allows to be pruned.
 
-Room: the decision only; `storage.archive` moves what goes, and it alone removes anything.
-
-Never goes: what recovery may need, which is everything after the oldest sound snapshot that is
-kept, and the newest entry, which tells the epoch.
+Everything after the oldest kept valid snapshot stays, and so does the newest entry, which holds the
+epoch.
 """
 
 from __future__ import annotations

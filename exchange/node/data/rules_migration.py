@@ -1,8 +1,8 @@
-"""A log that was written under other rules goes on under those of this build.
+"""Migrate a data directory from an older rules version.
 
-Room: `exctl journal upgrade`. Replayed under these rules its entries would make another state. The
-state that they did make is in the newest snapshot: if no entry came after it, and this build reads
-it, the log begins anew behind it. One of the former format is told in that of today.
+`exctl journal upgrade`. Replayed under these rules its entries would make another state. The state
+that they did make is in the newest snapshot: if no entry came after it, and this build reads it,
+the log begins again behind it. One of the former format is told in that of today.
 
 Order: first it is seen whether that can be, which changes nothing. Then the entries go to the
 archive, the snapshot takes the place of the former one, and last the directory notes the rules;

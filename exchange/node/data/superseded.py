@@ -1,8 +1,6 @@
-"""A data directory whose generation is over stays out of service, whatever its node hears later.
+"""Mark a data directory of a superseded generation so that it never starts again.
 
-Room: the file that says so. A node that meets a newer generation stops, and so does a promoted node
-that the others went on without. Started again while none of them is linked, it would lead what is
-over: two exchanges acknowledge.
+Restarted in isolation, it would lead and acknowledge orders beside the new generation.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""What an operator should look at now.
-
-Room: one sentence for each thing that is wrong; who finds it says it, and when it is over. Both go
-into the node's log. It outlives the market, which a node closes and opens again.
-"""
+"""Active alarms, logged when raised and cleared. They outlive a reopened market."""
 
 from __future__ import annotations
 

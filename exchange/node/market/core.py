@@ -1,6 +1,6 @@
-"""The running market of one node: the way of a command to its outcome, and the feeds.
+"""The running market: submit commands, deliver outcomes and update feeds.
 
-Room: joins sequencer, engine and feeds on two threads, and is what the gateway calls `Core`.
+Joins sequencer, engine and feeds on two threads, and is what the gateway calls `Core`.
 
     gateway (event loop thread)            committer thread
       submit ─────────────────▶ queue ───▶ log.append ─▶ committed ─▶ engine.apply

@@ -1,8 +1,7 @@
 """Entries that were answered and wait to be folded into the feeds.
 
-Room: the order of an answer and of what others see of it. The answer goes out first, in the same
-pass of the event loop; the feeds follow in the next one, or as soon as anybody looks at them, so
-that whoever got an answer finds its effect in every query.
+Answers go out first. Feeds follow in the next loop pass or at the next query, so clients read their
+own writes.
 
 Invariant: entries are folded in log order, each once.
 """

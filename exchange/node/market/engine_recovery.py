@@ -1,8 +1,4 @@
-"""From an open data directory to an engine that stands at the end of what is committed.
-
-Room: which snapshot, up to which entry, and the event index in step with it; the replay itself is
-`sequencer/recovery.py`. Worker thread: it may take minutes.
-"""
+"""Recover the engine and event index up to the commit index, on a worker thread."""
 
 from __future__ import annotations
 

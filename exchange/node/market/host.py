@@ -1,6 +1,4 @@
-"""The market of one node, from recovery to its API: opened over a log, closed, opened again.
-
-Room: part of the composition root; what a single node and a node of a cluster have in common.
+"""Open, close and reopen a node's market and API, for single and cluster nodes.
 
     open:  engine = newest verified snapshot + the log after it, up to what is committed -> core
            (committer thread) -> gRPC server; who is served, health says

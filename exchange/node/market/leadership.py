@@ -1,8 +1,8 @@
-"""What this node may do at this moment: lead, read, or neither; the event loop's copy of it.
+"""The event loop's view of whether this node may lead or serve reads.
 
-Room: the log's view as the gateway meets it. The committer tells of every change in log order, so
-that a session is dropped after the last answer of its leadership, never before. No protocol: who
-leads is decided in `replication`. Event loop thread only.
+The log's view as the gateway meets it. The committer tells of every change in log order, so that a
+session is dropped after the last answer of its leadership, never before. No protocol: who leads is
+decided in `replication`. Event loop thread only.
 """
 
 from __future__ import annotations

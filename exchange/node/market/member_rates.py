@@ -1,8 +1,6 @@
-"""How many commands a second each member may send, before any reach the log.
+"""Per-member command rate limit, applied before the log.
 
-Room: one number a member. Limits of members (RULEBOOK R8.5) count what the market accepts, and only
-where an operator has set them; here everything counts that a member sends, so that a program that
-has run wild fills neither the log nor the memory of the day before somebody stops it.
+Unlike R8.5 it counts everything sent, so a runaway client cannot fill the log or memory.
 """
 
 from __future__ import annotations

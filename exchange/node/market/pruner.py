@@ -1,8 +1,8 @@
 """Keeps the log of a running node within its limits: old entries go to the archive, then away.
 
-Room: when, how fast, and what an operator is told. Which entries may go is
-`exchange.node.data.retention`'s,
-how they get into the archive `storage.archive`'s. Event loop thread, and one thread of its own.
+When, how fast, and what an operator is told. Which entries may go is
+`exchange.node.data.retention`'s, how they get into the archive `storage.archive`'s. Event loop
+thread, and one thread of its own.
 
 The market goes on meanwhile: the archive is written by another process, and entries are deleted
 few at a time, with a pause after each, because new ones wait for that (docs/storage.md).

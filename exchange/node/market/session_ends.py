@@ -1,7 +1,7 @@
 """The end of order sessions that the exchange itself closes (R9.3).
 
-Room: who waits to hear of it. A session that its client ends is closed in the log afterwards, and
-nobody waits any more then. Event loop thread only.
+A session that its client ends is closed in the log afterwards, and nobody waits any more then.
+Event loop thread only.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """When a snapshot is due: where it makes the next start shorter.
 
-Room: counts what was applied since the last snapshot. It takes none itself.
+Counts what was applied since the last snapshot. It takes none itself.
 
 A snapshot holds all orders and names of the trading day. While the day goes on it is many times as
 large as the log that it stands for, and the native engine replays thousands of commands an entry

@@ -1,8 +1,8 @@
 """Snapshots of a running market: captured between two entries, waited for, stored.
 
-Room: one after another, whoever asks; what becomes of those under way when the node stops. The
-engine goes on while a snapshot is made and stored (`exchange.engine.capture`). Where the capture is
-lost, the engine is held for another one if somebody asked for it, and the log says so; for one that
+One after another, whoever asks; what becomes of those in flight when the node stops. The engine
+goes on while a snapshot is made and stored (`exchange.engine.capture`). Where the capture is lost,
+the engine is held for another one if somebody asked for it, and the log says so; for one that
 merely fell due no market stands still: an operator is told. Event loop thread.
 
 A crash in the middle leaves what was stored before: a snapshot is none until its manifest is

@@ -1,7 +1,7 @@
 """Metrics: what a Prometheus server scrapes from a node.
 
-Room: names and the translation of figures that the core keeps anyway; nothing is counted here, so
-nothing is paid on the order path. The gRPC counters are the gateway's and share the registry.
+Names and the translation of figures that the core keeps anyway; nothing is counted here, so nothing
+is paid on the order path. The gRPC counters are the gateway's and share the registry.
 
 | metric                                   | type    | unit                                        |
 |------------------------------------------|---------|---------------------------------------------|

@@ -1,6 +1,6 @@
 """Callers whom this node will not answer: the leadership ended under their commands.
 
-Room: from an error to the future that waits. Event loop thread.
+From an error to the future that waits. Event loop thread.
 """
 
 from __future__ import annotations

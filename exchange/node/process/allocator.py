@@ -1,8 +1,8 @@
 """Memory that the process keeps for the next batch instead of giving it back.
 
-Room: the settings of the C library's allocator. A batch of events or an answer is a few hundred
-kilobytes, made and freed for every entry: by default that is mapped, faulted in, cleared and
-unmapped each time, which cost as much as writing it to the event index.
+A batch of events or an answer is a few hundred kilobytes, made and freed for every entry: by
+default that is mapped, faulted in, cleared and unmapped each time, which cost as much as writing it
+to the event index.
 """
 
 from __future__ import annotations

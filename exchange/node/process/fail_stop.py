@@ -1,7 +1,7 @@
 """The end of a process that found itself wrong: what it knows is written down, then it is gone.
 
-Room: fail-stop. After a disk fault or a broken invariant nothing that the process believes can be
-trusted, so nothing is cleaned up: what was acknowledged is on disk.
+After a disk fault or a broken invariant nothing that the process believes can be trusted, so
+nothing is cleaned up: what was acknowledged is on disk.
 """
 
 from __future__ import annotations

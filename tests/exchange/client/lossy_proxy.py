@@ -1,9 +1,8 @@
 """A TCP proxy between client and exchange that loses what a test wants it to lose.
 
-Room: bytes in both directions on loopback. `cut` breaks every connection at once; while
-`loses_answers` is set, what the exchange says is thrown away, so that commands take effect and
-nobody hears of it; while it is frozen, connections stay and new ones are taken, and no byte moves,
-as with a node that was stopped (SIGSTOP).
+`cut` breaks every connection at once; while `loses_answers` is set, what the exchange says is
+thrown away, so that commands take effect and nobody hears of it; while it is frozen, connections
+stay and new ones are taken, and no byte moves, as with a node that was stopped (SIGSTOP).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Runs of a market as the feeds see them: engines that move, and the batches that they give.
 
-Room: making batches, by Hypothesis or by hand, and a history in memory. It knows no feed's rules.
+Making batches, by Hypothesis or by hand, and a history in memory. It knows no feed's rules.
 """
 
 from __future__ import annotations

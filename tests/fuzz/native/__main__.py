@@ -3,9 +3,9 @@
     python -m tests.fuzz.native                       each target for a minute
     python -m tests.fuzz.native --seconds 600 apply   one for longer
 
-Room: builds the targets beside it with clang, AddressSanitizer and UBSan into `build/fuzz`, begins
-their corpora in `var/fuzz/corpus` with the golden sessions and random messages, runs them. An input
-that breaks one is kept in `var/fuzz` and named; the exit status is then 1, and 2 without clang.
+Builds the targets beside it with clang, AddressSanitizer and UBSan into `build/fuzz`, begins their
+corpora in `var/fuzz/corpus` with the golden sessions and random messages, runs them. An input that
+breaks one is kept in `var/fuzz` and named; the exit status is then 1, and 2 without clang.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """R9.4: trade bust and trade correction by an operator.
 
-Room: the two admin commands. A bust takes back what the trade did to positions, cost, cash and fees
-(`settlement.unbook_trade`); a correction takes it back and books the new price and quantity with
-the fees in force now; no more than was executed, so a mistyped correction can be corrected. Both
-are events beside the Trade, which stands: nothing is ever edited. The orders stay as they are, the
-last price follows (`last_price.py`), and no money is asked for first: an account that cannot pay is
-then called or can only reduce. Trades and their orders are known until their day ends; once its
-instrument was split, or settled for good, or means other money, a trade is final.
+A bust takes back what the trade did to positions, cost, cash and fees (`settlement.unbook_trade`);
+a correction takes it back and books the new price and quantity with the fees in force now; no more
+than was executed, so a mistyped correction can be corrected. Both are events beside the Trade,
+which stands: nothing is ever edited. The orders stay as they are, the last price follows
+(`last_price.py`), and no money is asked for first: an account that cannot pay is then called or can
+only reduce. Trades and their orders are known until their day ends; once its instrument was split,
+or settled for good, or means other money, a trade is final.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Money and securities that come to an account or leave it, other than by trading.
+"""Deposits and withdrawals of cash and securities.
 
-Room: the two admin commands. Nothing leaves that the account needs: a withdrawal is bounded by
-`free_cash`, securities by the position that is not offered, and by what they secure: a margin
-account keeps the initial margin of what is left, a cash account that owes money keeps them. Who
-owes in one currency keeps what it has in the others: nobody else would pay. What is retired secures
-nothing, as nobody can sell it: an operator takes it out, and the account is called. Futures are not
-securities: they are neither delivered nor withdrawn.
+Nothing leaves that the account needs: a withdrawal is bounded by `free_cash`, securities by the
+position that is not offered, and by what they secure: a margin account keeps the initial margin of
+what is left, a cash account that owes money keeps them. Who owes in one currency keeps what it has
+in the others: nobody else would pay. What is retired secures nothing, as nobody can sell it: an
+operator takes it out, and the account is called. Futures are not securities: they are neither
+delivered nor withdrawn.
 """
 
 from __future__ import annotations

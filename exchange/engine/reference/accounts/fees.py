@@ -1,12 +1,12 @@
 """Maker and taker fees and rebates, per instrument and member tier.
 
-Room: which schedule applies and what it comes to. The schedule of (instrument, tier) counts, else
-that of (all instruments, tier), else there is no fee. A fee is rate times notional, in cash units,
-rounded towards zero: so the fees of an order's parts never exceed the fee of the whole, which is
-what R8.11 reserves. The resting order pays the maker rate, the incoming one the taker rate, both
-sides of an uncross, and of two dark orders that rested, the auction rate. The venue (account 0)
-gets exactly what the sides pay. A rebate comes out of the fee of the other side and is never more
-than that: tiers with schedules of their own may meet in one trade.
+Which schedule applies and what it comes to. The schedule of (instrument, tier) counts, else that of
+(all instruments, tier), else there is no fee. A fee is rate times notional, in cash units, rounded
+towards zero: so the fees of an order's parts never exceed the fee of the whole, which is what R8.11
+reserves. The resting order pays the maker rate, the incoming one the taker rate, both sides of an
+uncross, and of two dark orders that rested, the auction rate. The venue (account 0) gets exactly
+what the sides pay. A rebate comes out of the fee of the other side and is never more than that:
+tiers with schedules of their own may meet in one trade.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Portfolio queries: what an account has, owes, could buy and has gained (R8).
+"""Portfolio queries: balances, margin, buying power and P&L (R8).
 
-Room: reading; nothing here changes anything. Buying power is what further buys may cost: for a cash
+Reading; nothing here changes anything. Buying power is what further buys may cost: for a cash
 account the cash that neither open orders nor owed securities need; for a margin account the equity
 beyond the initial margin of the worst case, divided by the initial rate; for any other there is no
 bound and it is shown as 0.

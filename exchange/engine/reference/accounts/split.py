@@ -1,15 +1,15 @@
-"""R1.2, R9.4: a split of an instrument: of `den` units become `num`.
+"""R1.2, R9.4: split an instrument, turning `den` units into `num`.
 
-Room: one admin command. It takes effect between two trading sessions (CLOSED), like an ex-date:
+One admin command. It takes effect between two trading sessions (CLOSED), like an ex-date:
 
 - All open orders of the instrument are canceled (CORPORATE_ACTION), by order_id, whatever their
-  type: their prices and quantities were meant for the units of before. Members enter them anew.
+  type: their prices and quantities were meant for the old units. Members enter them again.
 - A position becomes position * num / den, towards zero. The fraction that is left is paid out (a
   short position pays) at the closing price of before (R6.6), towards zero; without one at cost.
-  Money and securities of fractions come from outside, as the issuer's agent pays
-  them: each is an event of its own (PositionAdjusted, CashAdjusted).
+  Money and securities of fractions come from outside, as the issuer's agent pays them: each is an
+  event of its own (PositionAdjusted, CashAdjusted).
 - The cost of a position stays what it was, less the part of the fraction; what that part brought is
-  its result. What was opened today counts in the new units (R8.13).
+  its P&L. What was opened today counts in the new units (R8.13).
 - Reference price, last price and dynamic reference become price * den / num, on the tick at or
   below. The average daily volume is counted in the new units. Limits and quantities of instrument
   and accounts stay: an operator sets them with the split.

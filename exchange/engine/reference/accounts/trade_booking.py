@@ -1,9 +1,9 @@
-"""What a trade does to those who traded: position, cost, result, cash, fees, reservations (R8).
+"""Book and reverse a trade: positions, cost, P&L, cash, fees and reservations (R8).
 
-Room: booking one trade, and taking it back (R9.4). Settlement is at once: the buyer pays the
-notional to the seller. Futures move no notional: their cost stands in the books only, and what a
-trade closes is paid in cash as variation (VariationSettled). Average cost: an execution against the
-position takes out cost in proportion, rounded down; the whole position takes all of it.
+Booking one trade, and taking it back (R9.4). Settlement is at once: the buyer pays the notional to
+the seller. Futures move no notional: their cost stands in the books only, and what a trade closes
+is paid in cash as variation (VariationSettled). Average cost: an execution against the position
+takes out cost in proportion, rounded down; the whole position takes all of it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """R6.2: the uncross price of an auction, from aggregated orders.
 
-Room: one function of two curves; it knows nothing of orders, members or phases.
-Self-trade prevention plays no part here (R5), and hidden quantity counts in full (R6.3).
+One function of two curves; it knows nothing of orders, members or phases. Self-trade prevention
+plays no part here (R5), and hidden quantity counts in full (R6.3).
 
 Candidates are the limits in the book (Xetra T7 market model). At a price p, demand is the market
 buys plus all bids at p or above, supply the market sells plus all asks at p or below; the smaller

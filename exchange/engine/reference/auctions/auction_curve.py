@@ -1,9 +1,9 @@
 """The limits of one side of a call with their sums: what `auction.py` asks for a price.
 
-Room: a derived structure that lives as long as a call. It answers "how much up to this price" in
-O(log of the range of prices), however many orders and levels there are, by a Fenwick tree (Fenwick,
-"A new data structure for cumulative frequency tables", 1994) that keeps only the places in use.
-The book tells it each change; who needs it first builds it from the levels.
+A derived structure that lives as long as a call. It answers "how much up to this price" in O(log of
+the range of prices), however many orders and levels there are, by a Fenwick tree (Fenwick, "A new
+data structure for cumulative frequency tables", 1994) that keeps only the places in use. The book
+tells it each change; who needs it first builds it from the levels.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """R6.4, R6.6: moving on: the uncross where one is due, its extension, the closing price.
 
-Room: the way from one phase into CONTINUOUS, POST_CLOSE or CLOSED, whoever asks for it. It is one
-command or one timer: the whole uncross happens within one entry of the log.
+The way from one phase into CONTINUOUS, POST_CLOSE or CLOSED, whoever asks for it. It is one command
+or one timer: the whole uncross happens within one entry of the log.
 
 An uncross is due on leaving a call, and before CONTINUOUS whenever a halt interrupted the way to
 the opening, the book is crossed or holds market orders (orders gather in PRE_OPEN and stay through

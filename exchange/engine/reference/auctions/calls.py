@@ -1,7 +1,7 @@
 """R2, R6.1: auction calls: their beginning, their timed end, what is indicated meanwhile.
 
-Room: the call itself; `call_end.py` ends it. A call that an operator began has no end of its own.
-A timed call ends `length_ns` after it began, and then once more by a random extension of at most
+The call itself; `call_end.py` ends it. A call that an operator began has no end of its own. A timed
+call ends `length_ns` after it began, and then once more by a random extension of at most
 `random_end_max_ns`, so that nobody can aim an order at its last moment. The extension is drawn when
 the length has passed (`timers.drawn_after`).
 

@@ -1,6 +1,6 @@
 """R6.2: what orders in a call cannot execute, since others of their account come first.
 
-Room: two questions: for the price of the call, and of an OCO also for its allocation.
+Two questions: for the price of the call, and of an OCO also for its allocation.
 
 - Of two orders of an OCO (R3.3) one takes part. On one side it is the one that reaches further, at
   equal prices the one entered first. Two that would meet each other both reach some prices: there

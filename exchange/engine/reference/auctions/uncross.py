@@ -1,9 +1,9 @@
 """R6.3, R6.5, R5: the uncross: allocation at one price, and what it leaves.
 
-Room: who trades with whom once the price is found. Priority on each side: market orders, then the
-better limit, displayed before hidden, then time; icebergs take part with their full size, hidden
-orders too. All-or-none orders and midpoint pegs take no part; a market order whose collar (R8.7)
-does not reach the price is passed over, and so is the second order of an OCO (`overlap.py`).
+Who trades with whom once the price is found. Priority on each side: market orders, then the better
+limit, displayed before hidden, then time; icebergs take part with their full size, hidden orders
+too. All-or-none orders and midpoint pegs take no part; a market order whose collar (R8.7) does not
+reach the price is skipped, and so is the second order of an OCO (`overlap.py`).
 
 Own orders (R5) are not paired with each other, unless neither would prevent it as the incoming one:
 each says ALLOW or names an `stp_group` that is not the other's. The two of an OCO are never paired.
@@ -14,10 +14,9 @@ O(orders x log members), whoever they belong to.
 Afterwards what cannot go on is canceled, by order_id: AT_THE_OPENING, AT_THE_CLOSE after the
 closing auction (AUCTION_UNEXECUTED), and market orders (UNFILLED_REMAINDER). A MARKET_TO_LIMIT
 takes the price of the auction as its limit, if that is in its reach (Restated, AUCTION_PRICED).
-Orders that were passed over
-may still cross; before CONTINUOUS that is undone as in continuous matching, the later entered order
-being the incoming one, whose STP mode rules (R4.9); where that allows the trade and the other's
-does not, the other is.
+Orders that were skipped may still cross; before CONTINUOUS that is undone as in continuous
+matching, the later entered order being the incoming one, whose STP mode rules (R4.9); where that
+allows the trade and the other's does not, the other is.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """R4.8: resting all-or-none orders are tried again.
 
-Room: the second chances. After each command that touched the book, in order of entry (order_id),
-each all-or-none order whose limit reaches the opposite side acts as an incoming order if its whole
-quantity would execute now. Orders whose limit reaches nobody are not looked at. Everybody waits for
-these attempts, so each looks at few orders: one that needs more of them waits for a larger one.
+After each command that touched the book, each marketable one that can fill completely acts as an
+incoming order, in entry order. Each attempt examines a bounded number of orders.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """R4.3, R4.8: how much of an incoming order would execute now.
 
-Room: a trial that changes nothing, for what must execute whole or not at all: fill-or-kill,
-all-or-none, minimum quantity. It walks the book as `matching.py` does, no further than needed, and
-counts only what would really trade:
+A trial that changes nothing, for what must execute whole or not at all: fill-or-kill, all-or-none,
+minimum quantity. It walks the book as `matching.py` does, no further than needed, and counts only
+what would really trade:
 
-- an own order ends the walk, or is passed over where the mode cancels it (R5);
+- an own order ends the walk, or is skipped where the mode cancels it (R5);
 - an all-or-none order counts if what is still needed fills it whole, at a price that is in reach
   (`Approach`);
 - hidden quantity counts, also an iceberg's, in the order in which it would be met (R4.5);

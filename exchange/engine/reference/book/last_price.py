@@ -1,12 +1,10 @@
 """R9.4, R6.6: the last price after a bust or a correction.
 
-Room: one rule. What never was is no last price. If the trade that was revised gave it, the newest
-trade of the day that stands gives it now, as corrected; without one there is none, and the
-reference price counts. Collars, marks, the dynamic reference and the closing price follow, as on a
-consolidated tape, whose cancels and errors carry the last price anew. The price of the closing
-auction counts as long as enough of it stands at that price, one that an operator named (R6.6)
-whatever becomes of the trades. Nothing is triggered by it, and stops stay where the trade left
-them. But one that it triggered while nothing could be released, as in a closing auction, waits on.
+If the revised trade set the last price, the day's newest standing trade sets it now, else the
+reference price applies. Collars, marks, the dynamic reference and the closing price follow. The
+closing auction's price stands while enough of its volume does; an operator's price always stands.
+The change triggers nothing. A stop that the trade triggered but that was not yet released goes back
+to waiting.
 """
 
 from __future__ import annotations

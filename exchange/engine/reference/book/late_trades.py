@@ -1,8 +1,8 @@
 """R6.6: the late trades of the day, and their average price.
 
-Room: what the closing price needs where there is no closing auction. The last trade alone would let
-one lot, just before the end, move everybody's variation margin and the band of the next day. So it
-is the average, weighted by quantity, of the last trade and those of the nine minutes of log time
+What the closing price needs where there is no closing auction. The last trade alone would let one
+lot, just before the end, move everybody's variation margin and the band of the next day. So it is
+the average, weighted by quantity, of the last trade and those of the nine minutes of log time
 before its own, as on the London Stock Exchange. In a thin market the last trade may be alone there:
 at least the last `TRADED_MINUTES` minutes in which there were trades count, however old (futures
 exchanges in China average the whole day), and as many trades as the trading rules ask of a closing

@@ -1,9 +1,9 @@
 """R4.1, R4.2, R4.5: continuous matching.
 
-Room: everything that makes an incoming order trade. Price, then displayed before dark, then time;
-executions happen at the resting order's price, best level first, until the incoming order is done
-or no longer crosses; one without a price goes no further than the static band (R7.1). It passes
-over all-or-none orders that it cannot fill whole (R4.8). Own orders are `self_trade.py` (R5).
+Price, then displayed before dark, then time; executions happen at the resting order's price, best
+level first, until the incoming order is done or no longer crosses; one without a price goes no
+further than the static band (R7.1). It skips all-or-none orders that it cannot fill whole (R4.8).
+Own orders are `self_trade.py` (R5).
 
 What one execution changes is `trade.py`. Outside CONTINUOUS nothing matches (R2), and an
 AT_THE_CLOSE order trades in the closing auction only. A trade outside the dynamic band does not

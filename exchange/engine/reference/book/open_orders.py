@@ -1,7 +1,7 @@
-"""Open orders by whom and what they belong to, so that a mass action finds its own at once.
+"""Indexes of open orders by owner and instrument, for mass actions.
 
-Room: the indexes. An order is in all of them from the moment it rests until it is done, also while
-a replace has taken it out of its queue. Order ids rise, so each index is in entry order.
+An order is in all of them from the moment it rests until it is done, also while a replace has taken
+it out of its queue. Order ids rise, so each index is in entry order.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The order as the engine keeps it: mutable, one object from acceptance to the end of the day.
 
-Room: the record and its arithmetic. It knows no book and no index; who changes it keeps those in
-step (`state.py`). Invariant (R11.2): `order_qty == cum_qty + leaves_qty` while it is live, and
+The record and its arithmetic. It knows no book and no index; who changes it keeps those in step
+(`state.py`). Invariant (R11.2): `order_qty == cum_qty + leaves_qty` while it is live, and
 `leaves_qty == 0` exactly when it is not.
 """
 

@@ -1,10 +1,9 @@
 """The order book of one instrument: price levels, a FIFO queue in each, what is displayed.
 
-Room: queues and displayed quantities. Everything that changes the place of an order lives here; it
-matches nothing and emits nothing. A level has two queues, each in time priority: what is displayed,
-and behind it what is dark (R4.1): hidden orders, all-or-none orders and midpoint pegs. Invariants:
-a level exists while it holds an order; its `qty` is what its displayed queue shows: an iceberg's
-tranche, of all others the leaves.
+Everything that changes the place of an order lives here; it matches nothing and emits nothing. A
+level has two queues, each in time priority: what is displayed, and behind it what is dark (R4.1):
+hidden orders, all-or-none orders and midpoint pegs. Invariants: a level exists while it holds an
+order; its `qty` is what its displayed queue shows: an iceberg's tranche, of all others the leaves.
 
 Orders without a price (market orders, which rest outside CONTINUOUS only, R3.1) have a queue of
 their own in front of all levels. AT_THE_CLOSE orders are parked beside the book until the closing

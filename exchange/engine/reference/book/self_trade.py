@@ -1,7 +1,7 @@
 """R5: self-trade prevention.
 
-Room: whether two orders are of one owner, and what happens when they meet. The incoming order's
-mode rules; it acts at the moment the incoming order meets the own resting order:
+Whether two orders are of one owner, and what happens when they meet. The incoming order's mode
+rules; it acts at the moment the incoming order meets the own resting order:
 
 | mode                 | what happens                                                           |
 |----------------------|------------------------------------------------------------------------|

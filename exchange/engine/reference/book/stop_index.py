@@ -1,8 +1,8 @@
 """The waiting stops of one instrument, sorted by the price that moves them (R4.7).
 
-Room: indexes; what happens to a stop that is found stands in `stops.py`. A print finds the stops
-that it triggers, and the trailing stops that it moves, in O(log n) each: no other stop is looked
-at. Invariant: a waiting stop is either under its stop price or among the triggered.
+Indexes; what happens to a stop that is found is in `stops.py`. A print finds the stops that it
+triggers, and the trailing stops that it moves, in O(log n) each: no other stop is looked at.
+Invariant: a waiting stop is either under its stop price or among the triggered.
 """
 
 from __future__ import annotations

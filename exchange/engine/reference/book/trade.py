@@ -1,7 +1,6 @@
-"""One execution: what a trade changes, in continuous matching and in an auction alike (R4.2, R6.3).
+"""Apply one execution, in continuous matching or an auction (R4.2, R6.3).
 
-Room: the course of a trade that is decided: fills, queues, last price, the event, settlement. Who
-trades with whom, and at what price, is decided in `matching.py` and `uncross.py`.
+Updates fills, queues and the last price, emits the event and books the trade.
 
 What follows from an execution happens right after its Trade, before the next: the other order of an
 OCO is canceled (R3.3), the incoming order's first (in an auction the buyer's); then reduce-only

@@ -1,10 +1,9 @@
-"""R10.1 for operators: one course for all admin commands, judge, acknowledge, carry out.
+"""R10.1: the common path of admin commands: validate, acknowledge, apply.
 
-Room: the course and the table of rules. A rule judges first (nothing changes) and takes effect
-only after AdminAccepted is out, so the first event is always the acknowledgement (R11.1). What
-would come of a command is asked in the same way, without its effect (`foresee`). The
-request is remembered after its effect: the CloseSession that ends the trading day must itself be
-known in the next day, or a repeat would end that one too.
+A rule checks first (nothing changes) and takes effect only after AdminAccepted is out, so the first
+event is always the acknowledgement (R11.1). What would come of a command is asked in the same way,
+without its effect (`foresee`). The request is remembered after its effect: the CloseSession that
+ends the trading day must itself be known in the next day, or a retry would end that one too.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
-"""R7.2: the dynamic band and the volatility interruption. (R7.1, the static one: `validation.py`.).
-
-Room: the dynamic reference, the band around it, and what happens when a trade would leave it.
+"""R7.2: the dynamic band and the volatility interruption.
 
 The dynamic reference is the price of the last trade at or before `dynamic_window_ns` of log time
 ago. Where no trade is that old it is the price of the last auction, else the instrument's reference
-price; where there is none of these there is no band. An auction starts the trail anew, so that
+price; where there is none of these there is no band. An auction starts the trail again, so that
 trading goes on around the price that it found. New trading rules keep the reference; a band that is
 switched on begins at the last trade of the day. The ends of the band are inside.
 """

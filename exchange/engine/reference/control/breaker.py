@@ -1,13 +1,13 @@
 """R7.3: the circuit breaker: declines of 7, 13 and 20 % below the reference price.
 
-Room: judging a decline and halting what is in scope: the instrument itself, or the whole market if
-the instrument is its index. Levels 1 and 2 halt for `breaker_halt_ns`, once a day each, but not in
-the last `breaker_cutoff_ns` before the scheduled end of continuous trading, nor after it (not after
+Judging a decline and halting what is in scope: the instrument itself, or the whole market if the
+instrument is its index. Levels 1 and 2 halt for `breaker_halt_ns`, once a day each, but not in the
+last `breaker_cutoff_ns` before the scheduled end of continuous trading, nor after it (not after
 15:25 where that is at 16:00; so the core needs no time zone). Level 3 halts at any time and until
 the next trading day: everything in scope is barred from opening before. A decline that reaches a
 level counts for the levels below it too. What is closed when the market is halted is held as long
-(`hold_back` in `phase_change.py`). The look is taken when an incoming order has finished, at
-the lowest of its trades, after an uncross, and at a new index value.
+(`hold_back` in `phase_change.py`). The look is taken when an incoming order has finished, at the
+lowest of its trades, after an uncross, and at a new index value.
 """
 
 from __future__ import annotations

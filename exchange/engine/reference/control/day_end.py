@@ -1,6 +1,6 @@
 """R2, R6.6, R10.1: the end of the trading day.
 
-Room: what ends with a day, whether an operator closes the market or the replicated day ends do it
+What ends with a day, whether an operator closes the market or the replicated day ends do it
 (`schedule.py`): orders of the day, closing prices that become reference prices (R1.2: the previous
 close), what the breaker remembers, used ids. Instruments that are open stay so (24/7 trading).
 """

@@ -1,9 +1,9 @@
 """R9.3: emergency market close.
 
-Room: one admin command, its parts in this order: reject all (the kill switch of the market), cancel
-all open orders by order_id, end all sessions, drop the schedule of each instrument and close it,
-dump the state. The dump is the shell's work: EmergencyClosed, the command's last event, names the
-log entry after which it is taken, and any node can make it again from the log.
+One admin command, its parts in this order: reject all (the kill switch of the market), cancel all
+open orders by order_id, end all sessions, drop the schedule of each instrument and close it, dump
+the state. The dump is the shell's work: EmergencyClosed, the command's last event, names the log
+entry after which it is taken, and any node can make it again from the log.
 
 No instrument opens again by itself: a schedule that went on would do that while nobody has found
 out yet what happened. Scheduled day ends stay, as they open nothing.

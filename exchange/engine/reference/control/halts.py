@@ -1,7 +1,7 @@
 """R7.4, R7.5: halt and resume by an operator: one instrument, an asset class, the whole market.
 
-Room: the two commands and the reopening. A halt keeps resting orders unless it says cancel. What is
-closed stays closed, and becomes HALTED instead of opening.
+A halt keeps resting orders unless it says cancel. What is closed stays closed, and becomes HALTED
+instead of opening.
 
 Halts of the three scopes hold side by side, over days too, and so do those of the breaker
 (`HaltScope`). A resume ends those of its own scope and of wider ones, and the instrument reopens

@@ -1,7 +1,7 @@
 """R2(b): an operator opens and closes the trading session, or sets a phase.
 
-Room: the three commands; which step is possible stands in `phase_table.py`, what a step brings with
-it in `phase_change.py` and `call_end.py`, halts in `halts.py`, the end of the day in `day_end.py`.
+The three commands; which step is possible is in `phase_table.py`, what a step brings with it in
+`phase_change.py` and `call_end.py`, halts in `halts.py`, the end of the day in `day_end.py`.
 
 OpenSession goes from CLOSED straight to CONTINUOUS; CloseSession to CLOSED, where a running call is
 uncrossed first and then DAY, AT_THE_OPENING and AT_THE_CLOSE orders expire. SetPhase takes any step

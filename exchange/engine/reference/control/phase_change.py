@@ -1,9 +1,8 @@
 """R2: the step from one phase to another, and what always goes with it.
 
-Room: the one place that assigns a phase. It keeps in step what hangs on it: a call that is left
-loses its timers, what opens the breaker's halt, crossing sessions of the dark book are on the
-agenda in CONTINUOUS only, and AT_THE_CLOSE orders are in the book during the closing call, also
-while a halt interrupts it, and parked beside it otherwise. It uncrosses nothing (`call_end.py`).
+The only place that assigns a phase. It updates call and breaker timers, schedules dark crossing
+sessions in CONTINUOUS, and keeps AT_THE_CLOSE orders in the book only during the closing call or a
+halt of it. `call_end.py` does the uncross.
 
 The phase is the new one at once; PhaseChanged stands last among the command's events (R11.1).
 """

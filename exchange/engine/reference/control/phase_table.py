@@ -1,7 +1,5 @@
 """R2: what each phase permits and which phase can follow it, as tables.
 
-Room: data and the questions that the ladders ask of it. It moves nothing (`phase.py`, `calls.py`).
-
 | phase                                | new                        | replace        | matches    |
 |--------------------------------------|----------------------------|----------------|------------|
 | CLOSED, POST_CLOSE                   | no                         | no             | no         |

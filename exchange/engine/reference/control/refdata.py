@@ -1,10 +1,10 @@
 """R1.2: instruments, members and accounts are created, changed and retired by admin commands.
 
-Room: reference data. Names are unique for ever, also those of retired instruments; ids come from
-counters (R1.4). What fields may be is `Instrument.fault()` and `NAME_PATTERN`, here is only when.
+Names are unique for ever, also those of retired instruments; ids come from counters (R1.4). What
+fields may be is `Instrument.fault()` and `NAME_PATTERN`, here is only when.
 
-What a unit of an instrument is worth changes only while nobody holds it, and its trades of before
-are final then: a bust would bring back positions that mean other money. A future that is retired is
+What a unit of an instrument is worth changes only while nobody holds it, and its earlier trades are
+final then: a bust would bring back positions that mean other money. A future that is retired is
 settled for good, as nobody could trade or deliver it any more: at the reference price if the same
 update names one, the final settlement price, else at the closing price as it would be now.
 

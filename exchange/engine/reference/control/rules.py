@@ -1,7 +1,7 @@
 """R6, R7: the trading rules of an instrument, and the value of an index, set by an operator.
 
-Room: two commands. What the rules mean stands in `bands.py`, `breaker.py` and `calls.py`. New rules
-hold from the next command on; a call or halt that runs keeps its length.
+What the rules mean is in `bands.py`, `breaker.py` and `calls.py`. New rules hold from the next
+command on; a call or halt that runs keeps its length.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """R2(a): the schedule: phase changes and day ends as replicated data, driven by timers in the log.
 
-Room: the two commands that set it, and the steps when they fall due; what is refused stands in
+The two commands that set it, and the steps when they fall due; what is refused is in
 `schedule_validation.py`. The core knows no calendar; a tool outside makes the steps
 (`exchange.schedule`). Only the next step of an instrument is on the agenda.
 
-A step that falls due while the instrument is elsewhere than planned does the possible: it is passed
-over if the table of phases has no such step, and where the breaker barred it; while HALTED only
+A step that falls due while the instrument is elsewhere than planned does the possible: it is
+skipped if the table of phases has no such step, and where the breaker barred it; while HALTED only
 POST_CLOSE and CLOSED are taken, any other phase is where the reopening will lead to; an instrument
 that an operator's halt holds while it is closed becomes HALTED instead of opening. A closing call
 takes over another call that runs, without an uncross between them; POST_CLOSE ends any call.

@@ -1,8 +1,4 @@
-"""R2(a): which schedules make sense: the pure judgement of steps and of day ends.
-
-Room: one ladder over a list of times, without any state of a market, so that the tool that makes
-schedules (`exchange.schedule`) refuses by the same rule as the engine, before it sends anything.
-"""
+"""R2(a): stateless validation of schedules, shared with `exchange.schedule`."""
 
 from __future__ import annotations
 

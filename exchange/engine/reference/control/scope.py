@@ -1,8 +1,4 @@
-"""Which instruments an admin command is about: one, an asset class, or the whole market.
-
-Room: the filter that halts, sessions and schedules share, and its refusals. Retired instruments are
-in no scope.
-"""
+"""The instruments that an admin command targets. Retired ones are in no scope."""
 
 from __future__ import annotations
 

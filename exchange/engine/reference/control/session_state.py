@@ -1,8 +1,4 @@
-"""What an instrument remembers of its calls, halts, schedule and protection.
-
-Room: the mutable record that `Listing` carries beside its book, with no rule in it. All of it is
-in snapshots (`session_sections.py`).
-"""
+"""An instrument's auction, halt, schedule and band state."""
 
 from __future__ import annotations
 

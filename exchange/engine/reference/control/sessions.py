@@ -1,13 +1,11 @@
 """R9.2: client sessions; the loss of one is an entry in the log.
 
-Room: session ids and cancel-on-disconnect. A session is opened like an admin request, under the
-member's own request_ids: a repeat gets the same session. Closing emits the cancels of its orders,
-if it asked for that, and then SessionChanged. A new epoch closes all: their gateways are gone.
+A session is opened like an admin request, under the member's own request_ids: a retry gets the same
+session. Closing emits the cancels of its orders, if it asked for that, and then SessionChanged. A
+new epoch closes all: their gateways are gone.
 
-Most of the book goes with them, and its owners need a moment to come back, also after a planned
-switch or restart: the sessions are as lost there. Until then what is left
-there makes no price that others have to take: calls and liquidations that fell due, or would within
-`RETURN_NS`, wait.
+A new epoch can empty most of the book. Calls and liquidations therefore wait for `RETURN_NS`, so
+that members can reconnect before a thin book sets a price.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""What happens when a timer falls due: one row a kind.
-
-Room: the table from TimerKind to the chapter that acts. Firing order is `timers.py`'s.
-"""
+"""The action for each kind of timer."""
 
 from __future__ import annotations
 

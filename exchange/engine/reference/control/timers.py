@@ -1,8 +1,8 @@
-"""Timers: what will happen by itself when log time reaches a moment.
+"""Timers on log time.
 
-Room: the agenda, in the order in which timers fire: time, then kind, then id. A timer fires at the
-first entry whose time is at or past it, before the entry's commands. Each chapter has kinds of its
-own; who acts on which stands in `timer_actions.py`.
+The agenda, in the order in which timers fire: time, then kind, then id. A timer fires at the first
+entry whose time is at or past it, before the entry's commands. Each rule module has kinds of its
+own; who acts on which is in `timer_actions.py`.
 """
 
 from __future__ import annotations

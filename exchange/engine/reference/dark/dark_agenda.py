@@ -1,10 +1,7 @@
 """When the next crossing session of a dark book is held.
 
-Room: the two timers of the dark book, kept in step with phase and rules by whoever changes those
-(`phase_change.py`, `dark_rules.py`) and by the session itself (`dark_cross.py`). Everybody knows
-when a session is due. If it were held then, one lot in the displayed book just before would move
-the midpoint at which blocks trade. So it is held later by a random time: at most
-`random_end_max_ns` of the trading rules, as a call ends (`calls.py`), and before the next is due.
+A session is delayed at random, by at most `random_end_max_ns` and less than the interval. Otherwise
+one displayed lot, timed just before it, could move the midpoint.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""The dark midpoint book of one instrument: who waits in it, in time priority.
+"""The dark book's queues, in time priority.
 
-Room: the queue and what is known of it in sum. It matches nothing (`dark_matching.py`,
-`dark_cross.py`), emits nothing and is never part of the displayed book. All orders are LIMIT or
-MARKET orders (`dark_validation.py`); one without a limit takes any midpoint, up to its collar.
+The queue and what is known of it in sum. It matches nothing (`dark_matching.py`, `dark_cross.py`),
+emits nothing and is never part of the displayed book. All orders are LIMIT or MARKET orders
+(`terms_validation.py`); one without a limit takes any midpoint, up to its collar.
 
 Data structures: an `OrderedDict` a side (back of the queue, removal O(1)), and a `SortedList` a
 side of the limits, so that a moving midpoint which nobody's limit reaches costs O(log n). `places`

@@ -1,20 +1,20 @@
 """The dark book: periodic crossing sessions at the lit midpoint.
 
-Room: one session; when it is held is `dark_agenda.py`'s. A session is a timer of the log: it runs
-while the instrument trades continuously and its dark book is open, the first one interval after
-both began. Allocation:
+One session; when it is held is `dark_agenda.py`'s. A session is a timer of the log: it runs while
+the instrument trades continuously and its dark book is open, the first one interval after both
+began. Allocation:
 
-- Part take the orders whose limit reaches the midpoint. The largest open quantity comes first, then
+- Orders whose limit reaches the midpoint take part. The largest open quantity comes first, then
   time (the place in the queue); all trades are at the midpoint and have no aggressor.
 - As in an uncross (R6.3) own orders are not paired with each other unless neither would prevent it
   as the incoming one; the quantity goes to the next in rank, what finds no other side stays. An
-  order passes over OWN_PASSED_MAX own ones at most: they cost their owner nothing, and a session of
-  many would hold up everybody.
+  order skips OWN_PASSED_MAX own ones at most: they cost their owner nothing, and a session of many
+  would hold up everybody.
 - A minimum quantity is met by the sum of the session's executions. Where the sum would be smaller,
-  the order takes no part: the lowest in rank goes first, and the rest is allocated anew.
+  the order takes no part: the lowest in rank goes first, and the rest is allocated again.
 
 DarkCrossed ends a session, also one that executed nothing. Cost: O(n log n) to rank; the allocation
-is linear but for own orders that are passed over, and one that is left out costs what was given out
+is linear but for own orders that are skipped, and one that is left out costs what was given out
 from its first pair on.
 """
 

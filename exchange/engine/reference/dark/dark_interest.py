@@ -1,9 +1,9 @@
-"""Indications of interest: what the market is told of a dark book.
+"""Indications of interest in a dark book.
 
-Room: one comparison at the end of a command. There is an indication where the open quantity of a
-side (of either side, where the rules do not tell which) is a block or more; it always stands for
-exactly one block, `min_block_qty`, and names nobody. Orders count whatever their limit and minimum
-quantity, so that an indication betrays neither; it is an invitation, not a quote.
+One comparison at the end of a command. There is an indication where the open quantity of a side (of
+either side, where the rules do not tell which) is a block or more; it always stands for exactly one
+block, `min_block_qty`, and names nobody. Orders count whatever their limit and minimum quantity, so
+that an indication betrays neither; it is an invitation, not a quote.
 """
 
 from __future__ import annotations

@@ -1,15 +1,14 @@
 """The dark book: continuous matching at the lit midpoint.
 
-Room: who trades with whom outside crossing sessions. The midpoint is `dark_price.py`'s, what an
-execution changes is `trade.py`'s. Rules:
+The midpoint is `dark_price.py`'s, what an execution changes is `trade.py`'s. Rules:
 
 - All executions happen at the midpoint of the moment. An order whose limit does not reach it is
-  passed over; a better limit gives no priority. Priority is time, the place in the queue.
+  skipped; a better limit gives no priority. Priority is time, the place in the queue.
 - An execution is at least as large as the minimum quantity of each of the two orders, or takes all
-  that is left of that order; a counterparty with whom it would be smaller is passed over, and met
-  again once what is left has become small enough.
+  that is left of that order; a counterparty with whom it would be smaller is skipped, and met again
+  once what is left has become small enough.
 - Own orders are R5's: the later order is the incoming one, whose mode rules.
-- IOC and FOK act once, on entry. FOK is judged by the same walk without effect.
+- IOC and FOK act once, on entry. FOK is checked by the same walk without effect.
 - Every order that rests is tried again after a command that moved the midpoint or touched the dark
   book, after stops and pegs (`triggers.py`): as if all came in again in order of their places.
   Nobody comes in then, so such trades have no aggressor.

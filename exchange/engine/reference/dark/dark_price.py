@@ -1,8 +1,8 @@
 """The price of the dark book: the midpoint of the displayed lit best bid and offer.
 
-Room: one question. Prices are whole units of 1e-9, so the midpoint is exact wherever bid + offer is
-even in those, also between two ticks; where it is odd it is rounded down. It is then never beyond
-a limit: a limit is a whole unit itself.
+Prices are whole units of 1e-9, so the midpoint is exact wherever bid + offer is even in those, also
+between two ticks; where it is odd it is rounded down. It is then never beyond a limit: a limit is a
+whole unit itself.
 
 There is none outside CONTINUOUS, while a side of the display is empty, and where the lit market
 itself could not print it: outside the static band (R7.1) or the dynamic one (R7.2). Dark orders

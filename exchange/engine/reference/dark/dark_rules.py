@@ -1,8 +1,8 @@
 """The dark rules of an instrument, set by an operator.
 
-Room: one command. A new minimum block holds for new and larger orders; what rests stays. Closing
-the book cancels what rests in it, by order_id. New rules begin the interval of crossing sessions
-anew, and orders that rest are tried at once where matching is continuous now.
+A new minimum block holds for new and larger orders; what rests stays. Closing the book cancels what
+rests in it, by order_id. New rules begin the interval of crossing sessions again, and orders that
+rest are tried at once where matching is continuous now.
 """
 
 from __future__ import annotations

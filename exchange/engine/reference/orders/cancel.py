@@ -1,8 +1,8 @@
 """R2, R9.2: a member's cancel and mass cancel.
 
-Room: the requests; the leaving itself is `removal.py`. A cancel is allowed in every phase, for a
-disabled member too, under every kill switch and whatever became of its session: it only lowers
-risk. The ladder of a cancel is UNKNOWN_MEMBER, INVALID_CL_ORD_ID, UNKNOWN_ORDER, TOO_LATE,
+The requests; the leaving itself is `removal.py`. A cancel is allowed in every phase, for a disabled
+member too, under every kill switch and whatever became of its session: it only lowers risk. The
+validation of a cancel is UNKNOWN_MEMBER, INVALID_CL_ORD_ID, UNKNOWN_ORDER, TOO_LATE,
 DUPLICATE_CL_ORD_ID. The request's own cl_ord_id is its idempotency key (R10.1).
 """
 

@@ -1,7 +1,7 @@
 """R3.5: contingent orders, and how many of them an account may have in one instrument.
 
-Room: which they are, and the limit. A plain order costs something when it comes in, executes or
-ends. These wait for something, and others' commands make the engine turn to them:
+A plain order costs something when it comes in, executes or ends. These wait for something, and
+others' commands make the engine turn to them:
 
 | order                                   | is looked at                                    |
 |-----------------------------------------|-------------------------------------------------|
@@ -13,7 +13,7 @@ ends. These wait for something, and others' commands make the engine turn to the
 | that names the other one of an OCO      | at each change of a call (R6.2)                 |
 | with a minimum quantity, in a dark book | when the midpoint changes                       |
 
-So everybody would wait for the many that one has.
+The limit keeps one account from slowing everyone down.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""R10.1 exactly once: what each used cl_ord_id and request_id meant, and what came of it.
+"""R10.1: the deduplication records of cl_ord_ids and request_ids.
 
-Room: the two memories' records and the fingerprint. A fingerprint is taken over the kind and the
-content of a command, not over the session that carried it: a command repeated over another session
-is the same command. What is remembered:
+A fingerprint is taken over the kind and the content of a command, not over the session that carried
+it: a command repeated over another session is the same command. What is remembered:
 
 - every command of a known member with a cl_ord_id, under (member_id, cl_ord_id), also a refused
   one; but not one refused as DUPLICATE_CL_ORD_ID, nor any reject whose cl_ord_id already means

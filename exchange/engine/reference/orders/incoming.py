@@ -1,15 +1,15 @@
-"""R3, R4: what a live order does in the market when it acts as an incoming order.
+"""R3, R4: process an incoming order.
 
-Room: one course for every order that comes in: a new one, a replaced one (R4.4), a released stop
-(R4.7). Before it trades, in this order:
+One course for every order that comes in: a new one, a replaced one (R4.4), a released stop (R4.7).
+Before it trades, in this order:
 
 - an order of the dark book goes its own way (`dark_matching.py`);
 - PEGGED takes its price from the book (`pegs.py`) and goes its own way;
-- FOK that cannot execute whole: canceled, FOK_NOT_FILLABLE (R4.3); with a minimum quantity, less
-  of which would execute in sum at once: canceled, MIN_QTY_NOT_FILLABLE (R3.3); neither has any
-  effect on others;
+- FOK that cannot execute whole: canceled, FOK_NOT_FILLABLE (R4.3); with a minimum quantity, less of
+  which would execute in sum at once: canceled, MIN_QTY_NOT_FILLABLE (R3.3); neither has any effect
+  on others;
 - post-only that would take: canceled, POST_ONLY_WOULD_TAKE, or with POST_ONLY_REPRICE moved one
-  tick away from the order it would take, and restated (R3.3). The ladder refuses a new or replaced
+  tick away from the order it would take, and restated (R3.3). Validation rejects a new or replaced
   one already; here it meets a stop-limit at its release;
 - MARKET_TO_LIMIT takes the best opposite price as its limit (the displayed one; if all is hidden,
   the tick at or beyond it): so what it does not fill rests at the price of its last execution. A

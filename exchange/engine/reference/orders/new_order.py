@@ -1,6 +1,6 @@
-"""R3, R4: a new order, from the repeat check to its place in the market.
+"""R3, R4: deduplicate, validate and enter a new order.
 
-Room: the course of one NewOrder, with terms or without. Idempotency, ladder, Accepted, the terms of
+The course of one NewOrder, with terms or without. Idempotency, validation, Accepted, the terms of
 an order that has any (TermsChanged), then a stop waits (`stops.py`) and every other order acts as
 an incoming order (`incoming.py`).
 

@@ -1,7 +1,7 @@
 """R4.6: pegged orders.
 
-Room: the price of a peg and when it changes. The reference is the best displayed bid and ask of
-orders that are no pegs:
+The price of a peg and when it changes. The reference is the best displayed bid and ask of orders
+that are no pegs:
 
 | peg      | buy follows | sell follows | displayed                      |
 |----------|-------------|--------------|--------------------------------|

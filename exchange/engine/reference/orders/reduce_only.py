@@ -1,9 +1,9 @@
 """R3.3 reduce-only: an order that may only make its account's position smaller.
 
-Room: the rule. It holds from entry to the end, for a waiting stop too: at each execution of the
-account the reduce-only orders on that instrument are lowered to what is left of the position
-(Restated), or canceled where nothing is left, in order of entry, right after the trade. Two such
-orders may both be as large as the position: the first to execute wins.
+The rule. It holds from entry to the end, for a waiting stop too: at each execution of the account
+the reduce-only orders on that instrument are lowered to what is left of the position (Restated), or
+canceled where nothing is left, in order of entry, right after the trade. Two such orders may both
+be as large as the position: the first to execute wins.
 
 An order is a multiple of the lot. So what a position has beyond its last whole lot (after a split
 or a delivery) counts for nothing here: no order could take it off.

@@ -1,8 +1,4 @@
-"""How an order leaves the market without trading: canceled or expired.
-
-Room: the two steps that every chapter shares, so that no order can leave its queue, its indexes or
-its timer behind, and each leaving is one event (R11.2: leaves_qty is 0 afterwards).
-"""
+"""Cancel or expire an order, removing it from its queue, indexes and timers."""
 
 from __future__ import annotations
 

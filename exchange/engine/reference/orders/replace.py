@@ -1,17 +1,17 @@
 """R4.4: replace of a live order, and of its terms.
 
-Room: the course and the ladder of one ReplaceOrder. `order_qty` is the new total. Ladder:
+The course and the validation of one ReplaceOrder. `order_qty` is the new total. Validation order:
 
 1. UNKNOWN_MEMBER, MEMBER_DISABLED, UNKNOWN_SESSION, kill switch of market, member or session;
-2. INVALID_CL_ORD_ID, UNKNOWN_ORDER, TOO_LATE; then what hangs on the order found:
-   ACCOUNT_DISABLED, kill switch of its account or instrument;
+2. INVALID_CL_ORD_ID, UNKNOWN_ORDER, TOO_LATE; then what hangs on the order found: ACCOUNT_DISABLED,
+   kill switch of its account or instrument;
 3. phase (`phase_table.py`): HALTED lets only a lower quantity at the same price and terms pass;
 4. quantity range and lot, price range and tick (PRICE_NOT_ALLOWED where the type has none);
-5. the changed terms (`changed_terms.py`);
+5. the changed terms;
 6. what it changes for the worse: min quantity and dark block where it changes, max quantity and
    notional where they rise, band where the price changes or the quantity rises; so an order can
-   always be made smaller, also after its instrument's limits became narrower; with it the rungs of
-   R8 for what it adds (`risk.py`); REDUCE_ONLY_WOULD_INCREASE where it rises;
+   always be made smaller, also after its instrument's limits became narrower; with it the checks of
+   R8 for what it adds (`pre_trade.py`); REDUCE_ONLY_WOULD_INCREASE where it rises;
 7. NOTHING_TO_REPLACE, DUPLICATE_CL_ORD_ID, POST_ONLY_WOULD_TAKE.
 
 A refused replace leaves the order as it was. Less quantity at the same price and terms keeps the

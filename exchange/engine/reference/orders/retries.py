@@ -1,7 +1,4 @@
-"""R10.1 at work: answer a repeated member command, remember a new one.
-
-Room: reading and writing the memory of cl_ord_ids (`idempotency.py` says what is kept).
-"""
+"""R10.1: answer a retried member command, or record a new one."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """R4.7: stops and trailing stops.
 
-Room: from the trades of a command to the release of the stops that they trigger.
+From the trades of a command to the release of the stops that they trigger.
 
 - A stop waits outside the book. Each print of the command is shown to the waiting stops in order:
   a buy is triggered by a print >= its stop price, a sell by one <= it.

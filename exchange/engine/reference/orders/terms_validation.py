@@ -1,28 +1,20 @@
 """R3: which order types, terms and instructions exist and go together, as tables.
 
-Room: the rungs of the ladder between the plain fields and the fat finger (`validation.py`), in
-order:
-trail, stop, peg, display and minimum quantity, combination, OCO, reduce-only, the number of
+The checks of the validation between the plain fields and the fat finger (`validation.py`), in
+order: trail, stop, peg, display and minimum quantity, combination, OCO, reduce-only, the number of
 contingent orders (`contingent.py`; what never rests is none), dark book. Which pairs of features
 exclude each other is `EXCLUDED`:
 
-| feature    | does not go with                                                                  |
-|------------|-----------------------------------------------------------------------------------|
-| market     | post-only, hidden, all-or-none, display_qty, OCO                                  |
-| to-limit   | IOC, FOK, post-only, hidden, all-or-none, min_qty                                 |
-| stop       | IOC, FOK, post-only, hidden, all-or-none, display_qty, min_qty (a market order    |
-|            | once it is released)                                                              |
-| stop-limit | IOC, FOK, min_qty                                                                 |
-| peg        | IOC, FOK, post-only, all-or-none, min_qty                                         |
-| midpoint   | display_qty                                                                       |
-| IOC, FOK   | post-only, hidden, all-or-none, display_qty, OCO (they never rest)                |
-| FOK        | min_qty                                                                           |
-| AON        | post-only, hidden, display_qty                                                    |
-| hidden     | display_qty                                                                       |
-| at-auction | stop, stop-limit, peg, post-only, all-or-none                                     |
-| dark       | to-limit, stop, stop-limit, peg, at-auction, post-only, hidden, all-or-none,      |
-|            | display_qty, OCO, reduce-only (`dark_validation.py`)
-|
+| feature | does not go with |
+|------------|-----------------------------------------------------------------------------------| |
+market | post-only, hidden, all-or-none, display_qty, OCO | | to-limit | IOC, FOK, post-only,
+hidden, all-or-none, min_qty | | stop | IOC, FOK, post-only, hidden, all-or-none, display_qty,
+min_qty (a market order | | | once it is released) | | stop-limit | IOC, FOK, min_qty | | peg | IOC,
+FOK, post-only, all-or-none, min_qty | | midpoint | display_qty | | IOC, FOK | post-only, hidden,
+all-or-none, display_qty, OCO (they never rest) | | FOK | min_qty | | AON | post-only, hidden,
+display_qty | | hidden | display_qty | | at-auction | stop, stop-limit, peg, post-only, all-or-none
+| | dark | to-limit, stop, stop-limit, peg, at-auction, post-only, hidden, all-or-none, | | |
+display_qty, OCO, reduce-only (`terms_validation.py`) |
 
 AT_THE_OPENING and AT_THE_CLOSE are "at-auction", MARKET_TO_LIMIT is "to-limit", STOP and
 TRAILING_STOP are "stop", their limit variants "stop-limit". "dark" is an order of the dark book. In

@@ -1,8 +1,7 @@
-"""R4.6-R4.8: what a command sets in motion, before its book events are told.
+"""R4.6-R4.8: the follow-on effects of a command, before its book events are published.
 
-Room: the order of the after-effects. Reduce-only orders of positions that moved without a trade of
-this book (a bust, an adjustment) are brought into line (R3.3). Then, for each instrument that the
-command touched, in CONTINUOUS:
+Reduce-only orders of positions that moved without a trade of this book (a bust, an adjustment) are
+brought into line (R3.3). Then, for each instrument that the command touched, in CONTINUOUS:
 
 1. the prints are shown to the stops, and the triggered ones are released (R4.7);
 2. else all-or-none orders are tried again (R4.8);
@@ -12,7 +11,7 @@ command touched, in CONTINUOUS:
 and again from 1 until nothing happens. It ends: a stop is released once, an all-or-none order that
 executes is done, the reference changes only by what those two do, and a dark order that something
 happens to becomes smaller or is done. In any other phase pegs leave the book. Last, the indications
-of interest of dark books are told.
+of interest of dark books are reported.
 """
 
 from __future__ import annotations

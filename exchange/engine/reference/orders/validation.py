@@ -1,11 +1,10 @@
-"""The ordered reject ladder (R8, R3.4): tables of checks, the first that fails gives the reason.
+"""R8, R3.4: order validation. The first failed check gives the reject reason.
 
-Room: what refuses a new order, in which order, and the checks that a replace shares. The order of
-the rows is part of the contract; a new rule is a new row. Idempotency stands before the ladder
+What refuses a new order, in which order, and the checks that a replace shares. The order of the
+rows is part of the contract; a new rule is a new row. Idempotency stands before the validation
 (`new_order.py`). Step 1 is one table (who sends), step 2 finds the instrument and asks its phase
 (`phase_table.py`); then come the table of steps 3 and 4, the terms (`terms_validation.py`), the
-rate
-(5), the table of 6 to 8, and 9 to 13 as in `risk.py`.
+rate (5), the table of 6 to 8, and 9 to 13 as in `pre_trade.py`.
 """
 
 from __future__ import annotations

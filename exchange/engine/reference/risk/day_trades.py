@@ -1,8 +1,8 @@
-"""R8.13: day trades: who closes on a day what was opened on it has made one, one an order.
+"""R8.13: count day trades, at most one per closing order.
 
-Room: the count, and what each position has that was opened today. What a trade closes comes from
-there first. A bust takes the day trade back as soon as no execution of the order that closed stands
-any more; a correction moves quantities only. So the limit looks at trades that count.
+The count, and what each position has that was opened today. What a trade closes comes from there
+first. A bust takes the day trade back as soon as no execution of the order that closed stands any
+more; a correction moves quantities only. So the limit looks at trades that count.
 """
 
 from __future__ import annotations

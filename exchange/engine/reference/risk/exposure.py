@@ -1,15 +1,15 @@
 """R8: what open orders reserve, per account and instrument, exactly and at every moment.
 
-Room: the sums. An order reserves its open quantity, and that quantity at its own price (at its
-reach where it has none, or may move) as notional in cash units. `hold` is called wherever an
-order's open quantity or price changes; it moves the sums by the difference to what the order
-reserved before, which the order itself remembers. Invariant: the sums are those of the live
-orders, and an order that is done reserves nothing.
+An order reserves its open quantity, and that quantity at its own price (at its reach where it has
+none, or may move) as notional in cash units. `hold` is called wherever an order's open quantity or
+price changes; it moves the sums by the difference to what the order reserved before, which the
+order itself remembers. Invariant: the sums are those of the live orders, and an order that is done
+reserves nothing.
 
 Of two orders of an OCO on one side only one executes (R3.3). Together they reserve the larger
 quantity and the larger notional: the earlier order its own, the later one what it has beyond that.
 
-Not here: whether there is enough (`risk.py`), fees on top (`valuation.py`).
+Not here: whether there is enough (`pre_trade.py`), fees on top (`valuation.py`).
 """
 
 from __future__ import annotations

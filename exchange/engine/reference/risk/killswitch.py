@@ -1,8 +1,8 @@
 """R9.1, R9.2: kill switches, and the operator's mass cancel.
 
-Room: engaging and releasing; that new orders are refused meanwhile is the ladder's. Engaging
-cancels all open orders in scope by order_id. A switch stays engaged until it is released, also
-when the session it names has ended.
+Engaging and releasing; that new orders are refused meanwhile is left to validation. Engaging
+cancels all open orders in scope by order_id. A switch stays engaged until it is released, also when
+the session it names has ended.
 """
 
 from __future__ import annotations

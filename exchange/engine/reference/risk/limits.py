@@ -1,7 +1,7 @@
 """Setting limits, rates, fees and reference figures: the admin commands behind R8.
 
-Room: judging and keeping the records of `exchange.model.risk`. New limits judge new orders only;
-what is open or held stays, also where it is beyond them.
+Judging and keeping the records of `exchange.model.risk`. New limits judge new orders only; what is
+open or held stays, also where it is beyond them.
 """
 
 from __future__ import annotations

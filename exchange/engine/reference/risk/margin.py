@@ -1,7 +1,7 @@
 """R8.11 after the trade: maintenance margin, margin calls, forced liquidation, variation margin.
 
-Room: what happens by itself to margin accounts. Everything here begins with a timer or with the end
-of the trading day; all of it is per account and currency.
+Everything here begins with a timer or with the end of the trading day; all of it is per account and
+currency.
 
 - Sweep (`sweep.py` says when): an account whose equity is below the maintenance margin of its
   positions is called (MarginCall CALLED) and may only reduce; the deadline is its grace later. When
@@ -20,11 +20,11 @@ of the trading day; all of it is per account and currency.
   is the reference price by then, and the difference to its cost is paid in cash (VariationSettled).
 
 A forced order is an IOC market order for the account, with a cl_ord_id "LIQ-" and its order id; it
-passes no ladder, as to be refused is what it must never be, and takes no token from the member's
+skips validation, as to be refused is what it must never be, and takes no token from the member's
 other accounts. It takes no stub quotes: it keeps to the static band, or where there is none to 5 %
 around the mark (`price_protection.py`). With the orders of those accounts it trades like with any:
-where it
-finds some, the account itself has none left. It closes whole lots; what is beyond them stays.
+where it finds some, the account itself has none left. It closes whole lots; what is beyond them
+stays.
 """
 
 from __future__ import annotations

@@ -1,28 +1,25 @@
 """R8: the pre-trade checks on money, positions and rates, ordered by `validation.py`.
 
-Room: the checks. An account without limits passes all of them. What an order would add to the open
-orders of its account is an `Ask`; one that adds nothing (a replace that only reduces) is refused by
-none of the rungs 9 to 13. Rungs:
+An account without limits passes all of them. What an order would add to the open orders of its
+account is an `Ask`; one that adds nothing (a replace that only reduces) is refused by none of the
+checks 9 to 13. Checks:
 
-| R8 | check                                                                                    |
-|----|------------------------------------------------------------------------------------------|
-| 3  | restricted list (`restrict.py`)                                                          |
-| 5  | order rate (`rate.py`)                                                                   |
-| 6  | the account's own max order quantity and notional                                        |
-| 7  | collar: a price that reaches further beyond the last (else reference) price than allowed; |
-|    | only towards the other side, a limit that waits far away is no danger. A market order is |
-|    | judged by the far touch, and executes no further than the far touch plus the collar. For |
-|    | a stop that has yet to be triggered its stop price stands for the last price             |
-| 9  | position limit on the worst case                                                         |
-| 10 | market impact: part of the average daily volume                                          |
-| 11 | account type, margin call, credit, cash or securities, initial margin                    |
-| 12 | concentration of the worst case in one instrument, of the equity                         |
-| 13 | pattern day trader below the minimum equity (FINRA rule 4210(f)(8)(B))                   |
+| R8 | check |
+|----|------------------------------------------------------------------------------------------| |
+3 | restricted list (`restrict.py`) | | 5 | order rate (`rate.py`) | | 6 | the account's own max
+order quantity and notional | | 7 | collar: a price that reaches further beyond the last (else
+reference) price than allowed; | | | only towards the other side, a limit that waits far away is no
+danger. A market order is | | | checked by the far touch, and executes no further than the far touch
+plus the collar. For | | | a stop that has yet to be triggered its stop price stands for the last
+price | | 9 | position limit on the worst case | | 10 | market impact: part of the average daily
+volume | | 11 | account type, margin call, credit, cash or securities, initial margin | | 12 |
+concentration of the worst case in one instrument, of the equity | | 13 | pattern day trader below
+the minimum equity (FINRA rule 4210(f)(8)(B)) |
 
 Two orders of an OCO on one side are asked for as they are reserved (`exposure.py`): the second adds
 what it has beyond the first.
 
-Rungs 11 to 13 let pass what neither raises the worst case nor opens a position: an account can
+Checks 11 to 13 let pass what neither raises the worst case nor opens a position: an account can
 always reduce. In a margin call it can do nothing else. The same holds while it owes in another
 currency: what it has in this one it could lose to a friend.
 """

@@ -1,6 +1,6 @@
-"""R8.7, R8.11: how far an order without a price may execute, and what it is reserved at.
+"""R8.7, R8.11: the protection price ("reach") of an order without a limit.
 
-Room: one figure an order, settled when it comes in (new, replaced, released) and kept until then.
+One figure an order, settled when it comes in (new, replaced, released) and kept until then.
 Accounts that have a type, a collar or a credit limit are *bounded*: their orders never execute
 beyond it, in continuous trading and in an uncross alike, so nothing can cost more than was asked
 for.
@@ -14,12 +14,12 @@ for.
 
 The collar is the account's, else the static band, else 5 %; for a sell it is less, not plus. In a
 call nobody is met at once, and one quote says little about the uncross price: there the mark stands
-for the far touch. A released stop gets a reach anew, and a buy none beyond what it had reserved (as
-a stop with protection of CME). In an account with a collar that starts from the last price: nobody
-judged a far touch when it was released, and a stub quote is none (R8.7). A peg stays at its reach
-when the market runs away. An order with a price needs none: its price is its reach. But a sale
-executes at its limit or better, so it is judged at the far touch where that is higher: a low limit
-makes no large sale small.
+for the far touch. A released stop gets a reach again, and a buy none beyond what it had reserved
+(as a stop with protection of CME). In an account with a collar that starts from the last price:
+nobody checked a far touch when it was released, and a stub quote is none (R8.7). A peg stays at its
+reach when the market runs away. An order with a price needs none: its price is its reach. But a
+sale executes at its limit or better, so it is checked at the far touch where that is higher: a low
+limit makes no large sale small.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """R8.3: the restricted list: who may not trade what.
 
-Room: the list and its admin commands. A row names a member, an account, an instrument, or an
-instrument together with one of the others; it refuses new orders and replaces that are more than a
-reduction. Orders that are open stay: mass cancel and kill switch are other commands. An index is on
-it without a row.
+A row names a member, an account, an instrument, or an instrument together with one of the others;
+it refuses new orders and replaces that are more than a reduction. Orders that are open stay: mass
+cancel and kill switch are other commands. An index is on it without a row.
 """
 
 from __future__ import annotations

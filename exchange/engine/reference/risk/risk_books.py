@@ -1,14 +1,14 @@
 """The part of the state that R8 adds: limits, money, holdings, reservations, trades of the day.
 
-Room: data and the mutations that keep it in step; rules live in `risk.py`, `margin.py`, `bust.py`.
+Data and the mutations that keep it in step; rules live in `pre_trade.py`, `margin.py`, `bust.py`.
 
 - `cash` is what an account has per currency, in cash units; account 0 is the venue, which gets the
   fees. A balance of zero is not kept. The sum over all accounts is what deposits and withdrawals
   brought (I9 for money): each trade, fee and correction adds up to nothing.
-- `holdings` adds cost and result to the quantities of `State.positions`. A cost has the sign of
-  the position; `cost == sum of signed notionals + realised`, exactly.
-- `trades` are those of this trading day, for busts and corrections (R9.4). `busted_qty` is what
-  was busted of the executions of an order; it follows from them.
+- `holdings` adds cost and P&L to the quantities of `State.positions`. A cost has the sign of the
+  position; `cost == sum of signed notionals + realised`, exactly.
+- `trades` are those of this trading day, for busts and corrections (R9.4). `busted_qty` is what was
+  busted of the executions of an order; it follows from them.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""When margin accounts are looked at: once a second of log time while marks or money move.
-
-Room: scheduling. A trade, a correction, a move of cash or new limits ask for a sweep; the first to
-ask sets one timer a second ahead, so a busy market costs one sweep a second, and a quiet one none.
-"""
+"""Schedule the margin sweep one second after a trade, cash movement or limit change."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""What an account is worth and what it could come to: marks, equity, worst case, requirements.
+"""Account valuation: marks, equity, worst-case exposure and margin requirements.
 
-Room: figures, computed from the books when they are needed; nothing is kept. All amounts are cash
-units of one currency, exact; a requirement is rounded up. Cost: the instruments in which the
-account has a position or an open order.
+Figures, computed from the books when they are needed; nothing is kept. All amounts are cash units
+of one currency, exact; a requirement is rounded up. Cost: the instruments in which the account has
+a position or an open order.
 
 - mark: last price of today, else reference price: on an ex-date that is another than the last price
   of the day before. Without any a position counts at cost. In CONTINUOUS, where a bid and an ask

@@ -1,7 +1,7 @@
 """Snapshot and restore: the whole state as canonical bytes (R11.4).
 
-Room: the snapshot format. Equal states give equal bytes, whatever their history: every section is
-sorted, every number has a fixed width, nothing depends on the order of a dict. Little-endian.
+Equal states give equal bytes, whatever their history: every section is sorted, every number has a
+fixed width, nothing depends on the order of a dict. Little-endian.
 
 | part     | bytes | meaning                                                              |
 |----------|-------|----------------------------------------------------------------------|

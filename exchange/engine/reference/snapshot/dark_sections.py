@@ -1,8 +1,8 @@
 """The snapshot's sections about dark books (`dark_book.py`).
 
-Room: rows, layouts and both directions. They stand last: a place in the queue needs the order's
-limit, and with it what `risk_sections.py` puts back. A book whose rules were never set has no row:
-it is empty. Places are numbered anew; only their order counts.
+Rows, layouts and both directions. They stand last: a place in the queue needs the order's limit,
+and with it what `risk_sections.py` puts back. A book whose rules were never set has no row: it is
+empty. Places are numbered again; only their order counts.
 """
 
 from __future__ import annotations

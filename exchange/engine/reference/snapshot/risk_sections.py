@@ -1,7 +1,7 @@
 """The sections of the snapshot for R8: limits, money, holdings, trades of the day, margin calls.
 
-Room: how `RiskBooks` becomes sorted rows and rows `RiskBooks` again. Exposures are not stored: they
-are counted from the live orders (`sections.index_open_orders`).
+How `RiskBooks` becomes sorted rows and rows `RiskBooks` again. Exposures are not stored: they are
+counted from the live orders (`sections.index_open_orders`).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The tables of the snapshot: what one record of each section holds, and its bytes.
 
-Room: row classes and their layouts (`exchange.model.layout`). A change here is a change of
+Row classes and their layouts (`exchange.model.layout`). A change here is a change of
 `SNAPSHOT_FORMATS`.
 """
 

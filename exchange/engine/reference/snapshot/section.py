@@ -1,7 +1,4 @@
-"""One section of the snapshot: a layout, the rows of a state in order, and how a row is put back.
-
-Room: the value that `sections.py` and the chapters' own section files fill in.
-"""
+"""A snapshot section: its layout, its rows and how they are restored."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The sections of the snapshot: how the state becomes sorted rows, and rows the state again.
 
-Room: one pair of functions a section and the table `SECTIONS`, whose order is part of the format
-(orders stand before what refers to them). Every part of `State` is in exactly one section.
+One pair of functions a section and the table `SECTIONS`, whose order is part of the format (orders
+stand before what refers to them). Every part of `State` is in exactly one section.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The snapshot's sections about calls, halts, schedules and protection (`session_state.py`).
 
-Room: their rows, layouts and both directions. They stand after the listings they refer to, and
-before the orders, whose places depend on them. A change here is one of `SNAPSHOT_FORMATS`.
+Their rows, layouts and both directions. They stand after the listings they refer to, and before the
+orders, whose places depend on them. A change here is one of `SNAPSHOT_FORMATS`.
 """
 
 from __future__ import annotations

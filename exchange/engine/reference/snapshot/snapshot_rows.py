@@ -1,8 +1,4 @@
-"""The rows of a snapshot, one by one, without building a state of them.
-
-Room: reading for people who compare two snapshots. What does not decode is given as bytes: a
-snapshot that differs may well be one that is damaged.
-"""
+"""Read a snapshot row by row for comparison. Undecodable rows are returned as bytes."""
 
 from __future__ import annotations
 

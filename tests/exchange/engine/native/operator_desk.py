@@ -1,7 +1,6 @@
 """An operator at random: every admin command, sensible and not, for comparing engines.
 
-Room: drawing. What stops trading puts its undoing on `undo`, from where the market takes it a few
-commands later.
+What stops trading puts its undoing on `undo`, from where the market takes it a few commands later.
 """
 
 from __future__ import annotations

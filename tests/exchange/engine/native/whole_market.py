@@ -1,8 +1,8 @@
 """Random commands over the whole command space, for comparing engines.
 
-Room: drawing. Most commands make sense in the market that they meet; some are repeated, some are
-about nothing, some are random bytes. Times now and then leap, so that calls end, schedules step,
-sweeps look and deadlines come.
+Most commands make sense in the market that they meet; some are repeated, some are about nothing,
+some are random bytes. Times now and then leap, so that calls end, schedules step, sweeps look and
+deadlines come.
 """
 
 from __future__ import annotations
