@@ -1,17 +1,20 @@
-"""Displayed books and their subscribers, conflated level by level.
+"""Level 2 books, folded from `LevelChanged`, and their subscribers.
 
-Room: the L2 book of each instrument, folded from `LevelChanged` alone, and the queues of those who
-follow it. A slow reader is never queued for: what waits for it is the newest value of each level
-that changed, and the whole book once those are too many. What it rebuilds is exact (invariant I8).
+Changes are published on a cadence, as one update that all readers of a book share. A slow reader
+has no queue: it gets the newest value of each changed level, or the whole book if those are too
+many. The book it rebuilds is exact either way.
 """
 
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import defaultdict
+from functools import cached_property
 from typing import NamedTuple
 
 from exchange.engine.port import DepthView, Engine, LevelView
+from exchange.feeds.cadence import Cadence
 from exchange.feeds.subscription import Readers
 from exchange.model.batch import EventBatch
 from exchange.model.enums import Side
@@ -60,6 +63,36 @@ class _Book:
         return self.bids if side == Side.BUY else self.asks
 
 
+class _Changes:
+    """The newest value of each changed level of one book."""
+
+    def __init__(self, instrument_id: int) -> None:
+        self.instrument_id = instrument_id
+        self.levels: dict[tuple[int, int], LevelView] = {}
+        self.seq = self.ts_ns = 0
+        self.conflated = False
+
+    def merge(self, later: _Changes) -> _Changes:
+        self.conflated |= later.conflated or not self.levels.keys().isdisjoint(later.levels)
+        self.levels.update(later.levels)
+        self.seq, self.ts_ns = later.seq, later.ts_ns
+        return self
+
+    @cached_property
+    def update(self) -> BookUpdate:
+        bids = [view for (side, _), view in self.levels.items() if side == Side.BUY]
+        asks = [view for (side, _), view in self.levels.items() if side == Side.SELL]
+        return BookUpdate(
+            self.instrument_id,
+            self.seq,
+            self.ts_ns,
+            snapshot=False,
+            conflated=self.conflated,
+            bids=sorted(bids, reverse=True),
+            asks=sorted(asks),
+        )
+
+
 class BookSubscription:
     """One reader of one book; iterate it for `BookUpdate`s, the first is a snapshot."""
 
@@ -68,25 +101,25 @@ class BookSubscription:
         self._books = books
         self._wake = asyncio.Event()
         self._wake.set()
-        self._levels: dict[tuple[int, int], LevelView] = {}
-        self._seq = 0
-        self._ts_ns = 0
-        self._conflated = False
+        self._unread: _Changes | None = None
+        self._is_shared = False
+        self._overflowed = False
         self._fresh = True
         self._closed = False
 
-    def put(self, level: ChangedLevel, view: LevelView) -> None:
-        """Note a changed level; overwrites what the reader has not read yet."""
+    def put(self, changes: _Changes) -> None:
+        """Add published changes to those the reader has not read yet."""
         self._wake.set()
-        if self._fresh:  # the snapshot will tell it
+        if self._fresh:  # the snapshot will include them
             return
-        key = (level.side, level.price)
-        self._conflated |= level.repeated or key in self._levels
-        self._levels[key] = view
-        self._seq, self._ts_ns = level.seq, level.ts_ns
-        if len(self._levels) > READER_LEVELS_MAX:
-            self._levels = {}
-            self._fresh = self._conflated = True
+        if self._unread is None:
+            self._unread, self._is_shared = changes, True
+            return
+        if self._is_shared:
+            self._unread, self._is_shared = _Changes(self.instrument_id).merge(self._unread), False
+        if len(self._unread.merge(changes).levels) > READER_LEVELS_MAX:
+            self._unread = None
+            self._fresh = self._overflowed = True
 
     def close(self) -> None:
         """End the iteration after what is pending."""
@@ -103,32 +136,22 @@ class BookSubscription:
         self._wake.clear()
         if self._closed:
             self._wake.set()
-        levels, self._levels = self._levels, {}
-        conflated, self._conflated = self._conflated, False
+        changes, self._unread = self._unread, None
         if self._fresh:
             self._fresh = False
-            return self._books.snapshot(self.instrument_id)._replace(conflated=conflated)
-        if not levels:
+            return self._books.snapshot(self.instrument_id)._replace(conflated=self._overflowed)
+        if changes is None:
             raise StopAsyncIteration
-        bids = [view for (side, _), view in levels.items() if side == Side.BUY]
-        asks = [view for (side, _), view in levels.items() if side == Side.SELL]
-        bids.sort(reverse=True)
-        asks.sort()
-        return BookUpdate(
-            self.instrument_id,
-            self._seq,
-            self._ts_ns,
-            snapshot=False,
-            conflated=conflated,
-            bids=bids,
-            asks=asks,
-        )
+        return changes.update
 
 
 class OrderBooks:
-    """All displayed books. Event loop thread only."""
+    """All displayed books; without a cadence each batch is published. Event loop thread only."""
 
-    def __init__(self) -> None:
+    def __init__(self, cadence: Cadence | None = None) -> None:
+        self._cadence = cadence
+        self._unpublished: dict[int, _Changes] = {}
+        self._unpublished_from = 0
         self._books: defaultdict[int, _Book] = defaultdict(_Book)
         self._readers = Readers[BookSubscription]()
         self._waiting = level_notes()
@@ -149,12 +172,33 @@ class OrderBooks:
         if batch.kinds & _LEVELS.mask:
             self._waiting.note(batch)
             if self._readers:
-                self._put(self._waiting.take_followed())
+                self._unpublished_from = self._unpublished_from or batch.head.first_seq
+                if self._cadence is None:
+                    self._publish()
+                else:
+                    self._cadence.request(self._publish)
             if len(self._waiting) > WAITING_LEVELS_MAX:
                 self._fold()
 
+    def published_seq(self, last_seq: int) -> int:
+        """Up to which event readers were given every change, if `last_seq` is the newest."""
+        return self._unpublished_from - 1 if self._unpublished_from else last_seq
+
+    def _publish(self) -> None:
+        begun = time.thread_time()
+        self._put(self._waiting.take_followed())
+        unpublished, self._unpublished, self._unpublished_from = self._unpublished, {}, 0
+        messages = 0
+        for instrument_id, changes in unpublished.items():
+            for reader in self._readers.of(instrument_id):
+                reader.put(changes)
+                messages += 1
+        if self._cadence is not None:  # encoding the levels will cost about as much again
+            self._cadence.charge(messages, 2 * (time.thread_time() - begun))
+
     # A level that changed in many batches is folded once: what makes most of them cheap.
     def _fold(self) -> None:
+        self._put(self._waiting.take_followed())
         self._put(self._waiting.take())
 
     def _put(self, levels: list[ChangedLevel]) -> None:
@@ -167,8 +211,14 @@ class OrderBooks:
             else:
                 side.pop(level.price, None)
             book.seq, book.ts_ns = level.seq, level.ts_ns
-            for reader in self._readers.of(level.instrument_id):
-                reader.put(level, view)
+            if level.instrument_id in self._readers:
+                changes = self._unpublished.get(level.instrument_id)
+                if changes is None:
+                    changes = self._unpublished[level.instrument_id] = _Changes(level.instrument_id)
+                key = level.side, level.price
+                changes.conflated |= level.repeated or key in changes.levels
+                changes.levels[key] = view
+                changes.seq, changes.ts_ns = level.seq, level.ts_ns
 
     def depth(self, instrument_id: int, levels: int = 0) -> DepthView:
         """The displayed book, best first, at most `levels` a side (0 = all)."""
@@ -205,10 +255,13 @@ class OrderBooks:
         """Stop feeding a reader; used by its `close`."""
         self._readers.discard(reader.instrument_id, reader)
         if reader.instrument_id not in self._readers:
+            self._put(self._waiting.take_followed())
+            self._unpublished.pop(reader.instrument_id, None)
             self._waiting.follow(reader.instrument_id, is_followed=False)
 
     def close(self) -> None:
         """End all subscriptions (the node stops)."""
+        self._publish()
         self._readers.close()
 
     @property

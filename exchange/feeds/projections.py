@@ -10,6 +10,7 @@ from typing import Any
 
 from exchange.engine.port import Engine
 from exchange.feeds.account_history import AccountHistory
+from exchange.feeds.cadence import Cadence
 from exchange.feeds.directory import Directory
 from exchange.feeds.executions import ExecutionFeed
 from exchange.feeds.history import History
@@ -27,7 +28,8 @@ class Projections:
 
     def __init__(self, engine: Engine, history: History[Any]) -> None:
         self.directory = Directory()
-        self.books = OrderBooks()
+        self.books = OrderBooks(Cadence())
+        self.cadence = Cadence()  # of the trade and status streams
         self.statistics = Statistics()
         self.trading_status = StatusFeed()
         self.history = history

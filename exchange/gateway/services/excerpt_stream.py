@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse
 from exchange.api.v1.order_service_pb2 import SubscribeExecutionsResponse
@@ -22,6 +22,9 @@ from exchange.gateway.services.live_reader import Idle, next_or_idle
 from exchange.gateway.translate.header import response_header
 from exchange.model.excerpt import Excerpt, together
 
+SHARED_MAX = 64
+"""Encoded updates kept for the other readers of a public stream."""
+
 
 @dataclass(frozen=True, slots=True)
 class ExcerptStream:
@@ -31,6 +34,7 @@ class ExcerptStream:
         response: the class of their messages.
         encode: gives an excerpt as a serialized part of one.
         events_max: of one message.
+        is_public: readers share encoded messages and a bounded share of the time.
     """
 
     core: Core
@@ -38,6 +42,8 @@ class ExcerptStream:
     encode: Callable[[Excerpt, Directory], bytes]
     events_max: int
     heartbeat_s: float
+    is_public: bool = False
+    _encoded: dict[tuple[int, int], list[bytes]] = field(default_factory=dict)
 
     async def tell(
         self, feed: ExecutionFeed | TradeFeed, owner_id: int, start_seq: int, call: Call
@@ -68,10 +74,24 @@ class ExcerptStream:
                     continue
                 if not got:
                     raise call.end_of_stream()
-                for message in self._messages(got):
-                    yield message
+                if self.is_public:
+                    messages = self._shared(got)
+                    for message in messages:
+                        yield message
+                    await core.feeds.cadence.sent(len(messages))
+                else:
+                    for message in self._messages(got):
+                        yield message
         finally:
             subscription.close()
+
+    def _shared(self, excerpts: list[Excerpt]) -> list[bytes]:
+        key = excerpts[0].first_seq, excerpts[-1].last_seq
+        if key not in self._encoded:
+            if len(self._encoded) == SHARED_MAX:
+                del self._encoded[next(iter(self._encoded))]
+            self._encoded[key] = list(self._messages(excerpts))
+        return self._encoded[key]
 
     # One at a time, so that other calls get their turn while thousands of events are written.
     def _messages(self, excerpts: list[Excerpt]) -> Iterator[bytes]:

@@ -39,8 +39,14 @@ class MarketDataServicer(TradingStatusQueries):
     def __init__(self, core: Core, codec: OrderCodec, *, heartbeat_s: float) -> None:
         super().__init__(core, heartbeat_s=heartbeat_s)
         self._trades = ExcerptStream(
-            core, pb.SubscribeTradesResponse, codec.trades, codec.events_per_message, heartbeat_s
+            core,
+            pb.SubscribeTradesResponse,
+            codec.trades,
+            codec.events_per_message,
+            heartbeat_s,
+            is_public=True,
         )
+        self._encoded: dict[int, tuple[BookUpdate, bytes]] = {}
 
     async def GetOrderBook(
         self, request: pb.GetOrderBookRequest, call: Call
@@ -56,7 +62,7 @@ class MarketDataServicer(TradingStatusQueries):
 
     async def SubscribeOrderBook(
         self, request: pb.SubscribeOrderBookRequest, call: Call
-    ) -> AsyncIterator[pb.SubscribeOrderBookResponse]:
+    ) -> AsyncIterator[pb.SubscribeOrderBookResponse | bytes]:
         """A snapshot, then changed levels."""
         core = self._core
         instrument = self._instrument(request.symbol)
@@ -68,16 +74,19 @@ class MarketDataServicer(TradingStatusQueries):
         try:
             told = core.last_seq
             while True:
-                got = await next_or_idle(read, lambda: core.last_seq, self._heartbeat_s)
+                got = await next_or_idle(
+                    read, lambda: core.feeds.books.published_seq(core.last_seq), self._heartbeat_s
+                )
                 if got is None:
                     raise call.end_of_stream()
+                told = max(told, got.seq)
+                if isinstance(got, BookUpdate) and told == got.seq and not got.snapshot:
+                    yield self._shared(instrument, got)
+                    continue
+                message = self._update(instrument, told)
                 if isinstance(got, Idle):
-                    told = max(told, got.seq)
-                    message = self._update(instrument, told)
                     message.heartbeat = True
                 else:
-                    told = max(told, got.seq)
-                    message = self._update(instrument, told)
                     self._fill(message, instrument, got)
                 yield message
         finally:
@@ -106,6 +115,14 @@ class MarketDataServicer(TradingStatusQueries):
             ),
             next_page_token=token,
         )
+
+    def _shared(self, instrument: Instrument, update: BookUpdate) -> bytes:
+        known = self._encoded.get(update.instrument_id)
+        if known is None or known[0] is not update:
+            message = self._update(instrument, update.seq)
+            self._fill(message, instrument, update)
+            known = self._encoded[update.instrument_id] = update, message.SerializeToString()
+        return known[1]
 
     def _instrument(self, symbol: str) -> Instrument:
         return named_instrument(self._core.directory, symbol)

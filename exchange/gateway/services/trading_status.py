@@ -93,6 +93,7 @@ class TradingStatusQueries:
                 # Every batch so far is in `got`, or came before.
                 async for message in self._messages(got, core.last_seq):
                     yield message
+                await core.feeds.cadence.sent(1)
         finally:
             subscription.close()
 
