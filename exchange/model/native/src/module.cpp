@@ -16,58 +16,13 @@
 #include "levels.hpp"
 #include "overview.hpp"
 #include "packing.hpp"
+#include "python_values.hpp"
+#include "queue_bindings.hpp"
 #include "records.gen.hpp"
 
 namespace {
 
 using namespace lockstep;
-
-class Held {
- public:
-  explicit Held(PyObject* object) : object_(object) {}
-  Held(const Held&) = delete;
-  Held& operator=(const Held&) = delete;
-  ~Held() { Py_XDECREF(object_); }
-  PyObject* get() const { return object_; }
-  PyObject* release() {
-    PyObject* object = object_;
-    object_ = nullptr;
-    return object;
-  }
-  explicit operator bool() const { return object_ != nullptr; }
-
- private:
-  PyObject* object_;
-};
-
-bool bytes(PyObject* object, std::string_view& to) {
-  char* data = nullptr;
-  Py_ssize_t size = 0;
-  if (PyBytes_AsStringAndSize(object, &data, &size) < 0) return false;
-  to = {data, static_cast<size_t>(size)};
-  return true;
-}
-
-// Runs `work`, which fills a list and gives whether the batch is one; None where it is not.
-template <class Work>
-PyObject* listed(Work&& work) {
-  Held list(PyList_New(0));
-  if (!list) return nullptr;
-  bool fine = false;
-  try {
-    fine = work(list.get());
-  } catch (const std::bad_alloc&) {
-    return PyErr_NoMemory();
-  }
-  if (PyErr_Occurred()) return nullptr;
-  if (!fine) Py_RETURN_NONE;
-  return list.release();
-}
-
-bool add(PyObject* list, PyObject* row) {
-  Held held(row);
-  return row && PyList_Append(list, row) == 0;
-}
 
 PyObject* select(PyObject*, PyObject* args) {
   PyObject *raw = nullptr, *wanted = nullptr;
@@ -438,7 +393,7 @@ PyMODINIT_FUNC PyInit__scan() {
   if (!module) return nullptr;
   Held type(PyType_FromSpec(&level_spec));
   if (!type || PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID) < 0 ||
-      PyModule_AddObjectRef(module, "Levels", type.get()) < 0) {
+      PyModule_AddObjectRef(module, "Levels", type.get()) < 0 || !queue_bindings::add_to(module)) {
     Py_DECREF(module);
     return nullptr;
   }
