@@ -46,7 +46,7 @@ DELETE_ENTRIES: Final = 4096
 
 REASON: Final = "archived"
 
-_NAME: Final = re.compile(r"log-(\d+)-(\d+)(?:-\d+)?\.gz")
+SEGMENT_NAME: Final = re.compile(r"log-(\d+)-(\d+)(?:-\d+)?\.gz")
 _NICE: Final = 10  # a tenth of a core where all are busy; at 19 orders came faster than it wrote
 
 
@@ -56,7 +56,7 @@ class ArchiveError(StorageError):
 
 def archived(directory: Path) -> list[tuple[int, int, Path]]:
     """Return (first index, last index, path) of all segments of an archive, in order."""
-    names = [(_NAME.fullmatch(path.name), path) for path in directory.glob(f"*{ARCHIVE}")]
+    names = [(SEGMENT_NAME.fullmatch(path.name), path) for path in directory.glob(f"*{ARCHIVE}")]
     return sorted((int(name[1]), int(name[2]), path) for name, path in names if name)
 
 
@@ -84,6 +84,13 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
             return min(last + 1, before)
     for left in directory.glob(f"*{PARTIAL}"):
         left.unlink()
+    return export_segment(journal, directory, first, before)
+
+
+def export_segment(
+    journal: LmdbJournal | MemoryJournal, directory: Path, first: int, before: int
+) -> int:
+    """Write one segment that begins at `first` and read it back; return the index after it."""
     previous = digest = journal.chain_digest(first - 1)
     records: list[bytes] = []
     size = 0
@@ -94,9 +101,9 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
         if size >= SEGMENT_BYTES:
             break
     header = SegmentHeader(first, first + len(records) - 1, previous, REASON)
-    path = write_segment(directory, ARCHIVE, header, records)
+    path = write_segment(directory, ARCHIVE, header, records, journal.cipher)
     records.clear()
-    if read_segment(path).last_chain_digest != digest:
+    if read_segment(path, journal.cipher).last_chain_digest != digest:
         what = "it does not read as it was written"
         raise CorruptionError(str(path), "", "", what=what, action="Nothing was removed.")
     return header.last_index + 1
@@ -113,7 +120,16 @@ class ArchiveChild:
 
     def write(self, before: int) -> int:
         """As `archive_segment`. Raises ArchiveError with what the process said."""
-        command = [sys.executable, "-P", "-m", "storage.archive", str(self._path), str(before)]
+        return int(self._run("storage.archive", str(self._path), str(before)))
+
+    def upload(self, before: int, url: str, endpoint: str, region: str) -> None:
+        """As `RemoteArchive.move`. Raises ArchiveError."""
+        directory = archive_path(self._path)
+        if any(last < before for _, last, _ in archived(directory)):
+            self._run("storage.remote_archive", str(directory), str(before), url, endpoint, region)
+
+    def _run(self, module: str, *arguments: str) -> str:
+        command = [sys.executable, "-P", "-m", module, *arguments]
         with subprocess.Popen(  # noqa: S603 - our own interpreter and module
             command,
             env=child_environment(),
@@ -128,13 +144,30 @@ class ArchiveChild:
         if process.returncode:
             said = error.strip().splitlines() or [f"exit status {process.returncode}"]
             raise ArchiveError(said[-1])
-        return int(told)
+        return told
 
     def stop(self) -> None:
         """End what runs, from any thread: `write` raises ArchiveError, now and later."""
         self._is_stopped = True
         if self._process is not None:
             self._process.kill()
+
+
+def lower_priority() -> None:
+    """Let this process yield to a node on the same machine."""
+    os.nice(_NICE)
+
+
+def expire(directory: Path, most_bytes: int, before: int) -> None:
+    """Delete the oldest segments that end below `before`, until at most `most_bytes` are left."""
+    try:
+        kept = 0
+        for _, last, path in reversed(archived(directory)):
+            kept += path.stat().st_size
+            if kept > most_bytes and last < before:
+                path.unlink()
+    except OSError as error:
+        raise ArchiveError(str(error)) from error
 
 
 def prune(data: DataDirectory, before: int) -> Iterator[int]:
@@ -173,7 +206,7 @@ def scan_all(
         kept = journal.first_index
         for low, high, path in archived(directory):
             if low < min(kept, stop) and high >= start:
-                for index, entry in read_segment(path).entries:
+                for index, entry in read_segment(path, journal.cipher).entries:
                     if start <= index < min(kept, stop):
                         yield index, entry
                         start = index + 1
@@ -192,7 +225,7 @@ def scan_all(
 
 def _is_of(journal: LmdbJournal | MemoryJournal, path: Path) -> bool:
     try:
-        segment = read_segment(path)
+        segment = read_segment(path, journal.cipher)
     except CorruptionError:
         return False  # it is written anew, under another name
     return segment.last_chain_digest == journal.chain_digest(segment.last_index)
@@ -200,7 +233,7 @@ def _is_of(journal: LmdbJournal | MemoryJournal, path: Path) -> bool:
 
 def _main(arguments: Sequence[str]) -> int:
     path, before = Path(arguments[0]), int(arguments[1])
-    os.nice(_NICE)
+    lower_priority()
     try:
         env = open_environment(environment_paths(path)[0], LOG_DATABASES, readonly=True)
         try:

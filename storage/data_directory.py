@@ -9,6 +9,7 @@ Room: finds out whether a directory is ours and free, and opens everything in it
                        event_index; commit-mark
     DIR/quarantine/    removed tails of the log (storage.segment)
     DIR/archive/       old parts of the log (storage.archive); made when there is one
+    DIR/keyring        wrapped data keys, if it is encrypted (storage.encryption)
     DIR/ballast        room for the start after a full disk (storage.disk_room)
 
 Order of making one: `LOCKSTEP.creating`, then the environments, then the rename to `LOCKSTEP`.
@@ -27,10 +28,20 @@ from typing import Final, Self
 from storage import events, log_table, meta, snapshots
 from storage.disk_room import free_bytes, take_in_ballast, throw_off_ballast
 from storage.durable import fsync_directory, write_durably
+from storage.encryption.cipher import Cipher
+from storage.encryption.keyring import (
+    KEYRING_FILE,
+    load_cipher,
+    new_cipher,
+    read_keyring,
+    refuse_unfinished_rewrite,
+    write_keyring,
+)
 from storage.env import LmdbEnv, open_environment
 from storage.errors import (
     CorruptionError,
     DataDirectoryAccessError,
+    EncryptionError,
     ForeignDataError,
     StorageError,
 )
@@ -38,7 +49,14 @@ from storage.events import LmdbEventStore
 from storage.free_pages import give_back
 from storage.journal import LmdbJournal
 from storage.lock import LOCK_FILE, DirectoryLock
-from storage.marker import FORMAT_VERSION, MARKER_FILE, Marker, read_marker, write_marker
+from storage.marker import (
+    ENCRYPTED_VERSION,
+    FORMAT_VERSION,
+    MARKER_FILE,
+    Marker,
+    read_marker,
+    write_marker,
+)
 from storage.meta import LmdbMeta
 from storage.pages import DERIVED
 from storage.snapshots import LmdbSnapshotStore
@@ -94,6 +112,7 @@ class DataDirectory:
         cluster_id: str = "",
         log_map_bytes: int | None = None,
         index_map_bytes: int | None = None,
+        key: str = "",
     ) -> DataDirectory:
         """Open the data directory `path` for this process alone.
 
@@ -106,15 +125,19 @@ class DataDirectory:
             cluster_id: written into a new one; an existing one must have the same. "" = any.
             log_map_bytes: upper bound of the log's file; None = the disk is the bound.
             index_map_bytes: the same of the index's file.
+            key: path or PKCS#11 URI of the master key; a new directory is encrypted with it.
+                "" = plain if new, else the key that the directory recorded.
 
         Raises:
             ForeignDataError: not ours, absent without `create`, other format, other cluster.
+            EncryptionError: the key is wrong or out of reach; nothing was changed.
             DataDirectoryBusyError: another process has it open; named by pid.
             DataDirectoryAccessError: the operating system refuses.
             CorruptionError: something in it is damaged or missing.
         """
         try:
             marker = _identify(path, cluster_id, create=create)
+            _unlock(path, marker, key)  # before the lock file is touched
             lock = DirectoryLock.acquire(path)
         except OSError as error:
             raise DataDirectoryAccessError(path, str(error)) from error
@@ -122,16 +145,21 @@ class DataDirectory:
         try:
             throw_off_ballast(path)
             if marker is None:  # asked again: another process may have made it meanwhile
-                marker = _identify(path, cluster_id, create=create) or _make(path, cluster_id)
-            if marker.format_version == FORMAT_VERSION:
+                marker = _identify(path, cluster_id, create=create) or _make(path, cluster_id, key)
+            cipher, keyring = _unlock(path, marker, key), read_keyring(path)
+            if cipher and keyring and keyring.master_key != cipher.master.source:
+                write_keyring(path, cipher)  # the key moved; offline tools look for it here
+            if marker.has_wal:
                 check_wal(path)
             for name, databases, map_bytes in (
                 (_LOG, LOG_DATABASES, log_map_bytes),
                 (_INDEX, INDEX_DATABASES, index_map_bytes),
             ):
-                opened.append(open_environment(path / name, databases, map_bytes=map_bytes))
+                opened.append(
+                    open_environment(path / name, databases, map_bytes=map_bytes, cipher=cipher)
+                )
             directory = cls(path, marker, lock, envs=(opened[0], opened[1]))
-            if marker.format_version != FORMAT_VERSION:  # it has a write-ahead log now
+            if not marker.has_wal:  # it has a write-ahead log now
                 directory.marker = Marker(FORMAT_VERSION, marker.cluster_id)
                 write_marker(path, directory.marker)
             return directory
@@ -247,13 +275,30 @@ def _identify(path: Path, cluster_id: str, *, create: bool) -> Marker | None:
     return None
 
 
-def _make(path: Path, cluster_id: str) -> Marker:
-    marker = Marker(FORMAT_VERSION, cluster_id)
+def _unlock(path: Path, marker: Marker | None, key: str) -> Cipher | None:
+    if marker is None:
+        return new_cipher(path, key) if key else None
+    refuse_unfinished_rewrite(path)
+    cipher = load_cipher(path, key)
+    if key and cipher is None:
+        raise EncryptionError(
+            f"NOT_ENCRYPTED: a key is configured but {path} is plain. Run "
+            f"`exctl encryption enable --data {path} '{key}'` first."
+        )
+    return cipher
+
+
+def _make(path: Path, cluster_id: str, key: str) -> Marker:
+    marker = Marker(ENCRYPTED_VERSION if key else FORMAT_VERSION, cluster_id)
     write_durably(path / _CREATING_FILE, marker.encode())
+    cipher = new_cipher(path, key) if key else None
+    (path / KEYRING_FILE).unlink(missing_ok=True)
+    if cipher:
+        write_keyring(path, cipher)
     for name, databases in ((_LOG, LOG_DATABASES), (_INDEX, INDEX_DATABASES)):
         if (path / name).exists():
             shutil.rmtree(path / name)  # of an attempt that was cut off before its first use
-        env = open_environment(path / name, databases, create=True)
+        env = open_environment(path / name, databases, create=True, cipher=cipher)
         if name == _LOG:
             LmdbJournal(env).close()
         env.close()

@@ -6,10 +6,11 @@ Room: the write, flush, rename, flush-the-directory sequence, in one place.
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from pathlib import Path
 
 
-def write_durably(path: Path, content: bytes) -> None:
+def write_durably(path: Path, content: bytes | Iterable[bytes]) -> None:
     """Replace `path` by `content`; after return the new content survives power loss.
 
     A reader, or a start after a crash, sees the old content or the new one, never a part.
@@ -17,7 +18,7 @@ def write_durably(path: Path, content: bytes) -> None:
     """
     partial = path.with_name(path.name + ".partial")
     with partial.open("wb") as file:
-        file.write(content)
+        file.writelines([content] if isinstance(content, bytes) else content)
         file.flush()
         os.fsync(file.fileno())
     partial.rename(path)

@@ -37,6 +37,9 @@ from typing import Final, Literal
 import lmdb
 
 from storage.commit_mark import CommitMark, check_mark, read_mark
+from storage.encryption.cipher import Cipher
+from storage.encryption.keyring import load_cipher, refuse_unfinished_rewrite
+from storage.encryption.records import EncryptedRecords, PlainRecords
 from storage.errors import CorruptionError, DiskFaultError, StorageError
 from storage.pages import DATA_FILE, quick_check, way_out
 
@@ -61,12 +64,23 @@ class LmdbEnv:
     """One open LMDB environment and its named databases."""
 
     def __init__(
-        self, raw: lmdb.Environment, path: Path, names: Sequence[str], *, readonly: bool
+        self,
+        raw: lmdb.Environment,
+        path: Path,
+        names: Sequence[str],
+        *,
+        readonly: bool,
+        cipher: Cipher | None = None,
     ) -> None:
         """Wrap an open environment; use `open_environment`."""
         self.raw = raw
         self.path = path
         self.readonly = readonly
+        self.cipher = cipher
+        self.records = EncryptedRecords(cipher) if cipher else PlainRecords()
+        self.is_pinned = False
+        """For one reader beside a node: every read sees the commit that the next one sees."""
+        self.pinned: lmdb.Transaction[bytes] | None = None
         self.file = str(path / DATA_FILE)
         self._mark: CommitMark | None = None
         self._fault: DiskFaultError | None = None
@@ -176,6 +190,9 @@ class ReadTransaction:
 
     def __enter__(self) -> lmdb.Transaction[bytes]:
         try:
+            if self._env.is_pinned:
+                self._env.pinned = self._env.pinned or self._env.raw.begin()
+                return self._env.pinned
             self._txn = self._env.raw.begin()
         except lmdb.Error as error:
             raise self._env.corrupt(error) from error
@@ -243,6 +260,7 @@ def open_environment(
     create: bool = False,
     readonly: bool = False,
     map_bytes: int | None = None,
+    cipher: Cipher | None = None,
 ) -> LmdbEnv:
     """Open the environment in the directory `path`, after checking that its file is sound.
 
@@ -253,11 +271,14 @@ def open_environment(
         readonly: for offline readers, also while a node runs; changes nothing.
         map_bytes: upper bound of the file; a write beyond it is a DiskFaultError. None = more than
             the disk has.
+        cipher: None = that of the data directory, if it is encrypted.
 
     Raises:
         CorruptionError: meta pages, length or commit mark are wrong, or a database is missing.
         StorageError: the operating system or LMDB refuses to open it.
     """
+    refuse_unfinished_rewrite(path.parent)
+    cipher = cipher or load_cipher(path.parent)
     fresh = create and not (path / DATA_FILE).exists()
     if fresh:
         path.mkdir(mode=0o750, exist_ok=True)
@@ -290,7 +311,7 @@ def open_environment(
     except (lmdb.Error, OSError) as error:
         raise StorageError(f"cannot open the LMDB environment {path}: {error}") from error
     try:
-        env = LmdbEnv(raw, path, databases, readonly=readonly)
+        env = LmdbEnv(raw, path, databases, readonly=readonly, cipher=cipher)
     except CorruptionError:
         raw.close()
         raise

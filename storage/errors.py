@@ -5,6 +5,7 @@ ours and does nothing.
 
     StorageError
       DataDirectoryAccessError  the directory cannot be created, read or written by this user
+      EncryptionError           a key is wrong, missing or out of reach
       ForeignDataError          not a Lockstep data directory, another format, another cluster
       DataDirectoryBusyError    another process has it open
       CorruptionError           bytes on disk are not the bytes that were written: refuse them
@@ -39,6 +40,10 @@ LOG_IS_BEHIND: Final = (
 
 class StorageError(Exception):
     """Root of the tree; never raised itself."""
+
+
+class EncryptionError(StorageError):
+    """A key is wrong, missing or out of reach; nothing was changed."""
 
 
 class DataDirectoryAccessError(StorageError):

@@ -28,7 +28,7 @@ from storage.event_layout import (
     encode_batch,
     encode_index,
 )
-from storage.format import corruption, key_u64, seal, u64_key, unseal
+from storage.format import corruption, key_u64, u64_key
 
 DATABASE: Final = "events"
 INDEX_DATABASE: Final = "event_index"
@@ -195,10 +195,15 @@ class LmdbEventStore:
 
     def _put(self, txn: lmdb.Transaction[bytes], batch: EventBatchRecord) -> None:
         key = u64_key(batch.first_seq)
-        txn.put(key, seal(DATABASE, key, *encode_batch(batch)), append=True, db=self._db)
+        txn.put(
+            key,
+            self._env.records.seal(DATABASE, key, *encode_batch(batch)),
+            append=True,
+            db=self._db,
+        )
         for name, value in batch.index:
             body = encode_index(batch.first_seq, value)
-            txn.put(name, seal(INDEX_DATABASE, name, body), db=self._index)
+            txn.put(name, self._env.records.seal(INDEX_DATABASE, name, body), db=self._index)
 
     def _check_equal(self, batch: EventBatchRecord, fresh: Sequence[EventBatchRecord]) -> None:
         key = u64_key(batch.first_seq)
@@ -263,7 +268,7 @@ class LmdbEventStore:
 
     def _decode(self, key: bytes, record: bytes) -> tuple[EventBatchRecord, list[bytes]]:
         name = f"seq {key_u64(key)}"
-        body = unseal(DATABASE, key, record, file=self._env.file, name=name)
+        body = self._env.records.unseal(DATABASE, key, record, file=self._env.file, name=name)
         try:
             return decode_batch(body)
         except (ValueError, struct.error) as error:
@@ -271,7 +276,7 @@ class LmdbEventStore:
 
     def _index_value(self, key: bytes, record: bytes) -> tuple[int, bytes]:
         name = f"key {key.hex()}"
-        body = unseal(INDEX_DATABASE, key, record, file=self._env.file, name=name)
+        body = self._env.records.unseal(INDEX_DATABASE, key, record, file=self._env.file, name=name)
         try:
             return decode_index(body)
         except ValueError as error:

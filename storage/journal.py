@@ -33,7 +33,7 @@ from typing import Final, TypeVar, TypeVarTuple
 
 from storage.env import LmdbEnv
 from storage.errors import StorageError
-from storage.format import corruption, decode_log_record, next_chain_digest
+from storage.format import corruption, next_chain_digest
 from storage.log_table import DATABASE, LogTable, Records
 from storage.wal import LAP_BYTES, WAL_FILE, Lap, WriteAheadLog, read_live, read_wal
 
@@ -75,7 +75,7 @@ class LmdbJournal(LogTable):
         self._stored = _INDEX_MAX  # newest index in LMDB
         super().__init__(env)
         self._stored = self._last_index
-        records, digest, committed = follow_up(lap, self._last_index, self._last_digest, env.file)
+        records, digest, committed = follow_up(lap, self._last_index, self._last_digest, env)
         if records:
             self._take(records, digest, committed)
         self._wal: WriteAheadLog | None = None
@@ -205,7 +205,7 @@ class LmdbJournal(LogTable):
         record = self._waiting.get(index)
         if record is None:
             return super()._record(index)
-        return decode_log_record(record, index, self._env.file)
+        return self._env.records.decode_log(record, index, self._env.file)
 
     def _slice(self, start: int, end: int) -> Records:
         waiting, stored = self._waiting, self._stored  # in this order: see `_join`
@@ -226,7 +226,7 @@ def wal_of(env: LmdbEnv) -> Lap:
     return read_live(path) if env.readonly else read_wal(path)
 
 
-def follow_up(lap: Lap, last: int, digest: bytes, file: str) -> tuple[Records, bytes, int]:
+def follow_up(lap: Lap, last: int, digest: bytes, env: LmdbEnv) -> tuple[Records, bytes, int]:
     """What the write-ahead log has beyond the entry `last`, which has that chain digest.
 
     Returns:
@@ -242,14 +242,14 @@ def follow_up(lap: Lap, last: int, digest: bytes, file: str) -> tuple[Records, b
         for index, record in records:
             if index <= last:
                 continue
-            told, entry = decode_log_record(record, index, file)
+            told, entry = env.records.decode_log(record, index, env.file)
             digest = next_chain_digest(digest, entry)
             if index != last + 1 or told != digest:
                 what = (
                     f"the write-ahead log does not go on from entry {last}: its file and LMDB's "
                     "are of two moments, as in a copy made while the node ran"
                 )
-                raise corruption(file, DATABASE, f"index {index}", what)
+                raise corruption(env.file, DATABASE, f"index {index}", what)
             found.append((index, record))
             last = index
             noted = max(noted, committed)

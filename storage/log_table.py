@@ -31,7 +31,6 @@ from storage.format import (
     ENTRY_BYTES_MAX,
     GENESIS_DIGEST,
     corruption,
-    decode_log_record,
     encode_log_record,
     key_u64,
     next_chain_digest,
@@ -71,6 +70,7 @@ class LogTable:
             CorruptionError: base, bounds, or one of the last entries is damaged.
         """
         self._env = env
+        self.cipher = env.cipher
         self._db = env.database(DATABASE)
         self._committed: int | None = None  # read when it is first asked for
         with env.read() as txn:
@@ -142,7 +142,7 @@ class LogTable:
             if len(entry) > ENTRY_BYTES_MAX:
                 raise ValueError(f"entry {index}: {len(entry)} bytes exceed {ENTRY_BYTES_MAX}")
             digest = next_chain_digest(digest, entry)
-            records.append((index, encode_log_record(index, digest, entry)))
+            records.append((index, self._env.records.encode_log(index, digest, entry)))
         return records, digest
 
     def _put(self, records: Records, committed: int) -> None:
@@ -201,7 +201,7 @@ class LogTable:
         digest = self.chain_digest(start - 1)
         while start < end:
             for index, record in self._slice(start, end):
-                found, entry = decode_log_record(record, index, self._env.file)
+                found, entry = self._env.records.decode_log(record, index, self._env.file)
                 digest = next_chain_digest(digest, entry)
                 if found != digest:
                     what = f"chain digest is {found.hex()}, the entries give {digest.hex()}"
@@ -229,7 +229,9 @@ class LogTable:
             return None
         digest = self.chain_digest(first_removed - 1)
         header = SegmentHeader(first_removed, self._last_index, digest, reason)
-        path = write_segment(quarantine_dir, QUARANTINE, header, self._raw(first_removed))
+        path = write_segment(
+            quarantine_dir, QUARANTINE, header, self._raw(first_removed), self.cipher
+        )
         with self._env.write() as txn:
             for index in range(first_removed, header.last_index + 1):
                 txn.delete(u64_key(index), db=self._db)
@@ -320,12 +322,16 @@ class LogTable:
             record = txn.get(u64_key(index), db=self._db)
         if record is None:
             raise self._lost(index)
-        return decode_log_record(record, index, self._env.file)
+        return self._env.records.decode_log(record, index, self._env.file)
 
     def _raw(self, start: int) -> Iterator[bytes]:
         while start <= self._last_index:
             for index, record in self._slice(start, self._last_index + 1):
-                yield record
+                if self.cipher is None:
+                    yield record
+                else:  # a segment holds plain records and is encrypted as a whole
+                    digest, entry = self._env.records.decode_log(record, index, self._env.file)
+                    yield encode_log_record(index, digest, entry)
                 start = index + 1
 
     def _slice(self, start: int, end: int) -> list[tuple[int, bytes]]:

@@ -23,7 +23,10 @@ FORMAT_VERSION: Final = 2
 1: without a write-ahead log; the first start makes it and changes the version.
 """
 
-_READ: Final = (1, FORMAT_VERSION)
+ENCRYPTED_VERSION: Final = 100 + FORMAT_VERSION
+"""The same layout with encrypted records, which releases without encryption must refuse."""
+
+_READ: Final = (1, FORMAT_VERSION, ENCRYPTED_VERSION)
 
 _ACTION: Final = (
     "Refused. If the directory is known to be this cluster's, restore the file from a copy of it; "
@@ -37,6 +40,11 @@ class Marker:
 
     format_version: int
     cluster_id: str
+
+    @property
+    def has_wal(self) -> bool:
+        """Whether the directory must have a write-ahead log."""
+        return self.format_version > 1
 
     def encode(self) -> bytes:
         """Return the canonical bytes of the file."""

@@ -19,6 +19,8 @@ from storage.segment import QUARANTINE, SegmentHeader, check_removable, write_se
 class MemoryJournal:
     """Twin of `LmdbJournal`; every method is documented there."""
 
+    cipher = None
+
     def __init__(self) -> None:
         self._base_index = 0
         self._base_digest = GENESIS_DIGEST

@@ -38,6 +38,12 @@ class LmdbMeta:
             return None
         return unseal(DATABASE, encoded, record, file=self._env.file, name=f"key {key!r}")
 
+    def items(self) -> dict[str, bytes]:
+        """Return all values by name. Raises CorruptionError."""
+        with self._env.read() as txn:
+            names = [key.decode() for key, _ in txn.cursor(self._db)]
+        return {name: self.get(name) or b"" for name in names}
+
     def put_many(self, values: Mapping[str, bytes]) -> None:
         """Put all values in one transaction; all are durable on return, or none is there.
 

@@ -27,9 +27,11 @@ import zlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO, Final
+from typing import Final
 
 from storage.durable import fsync_directory
+from storage.encryption.cipher import Cipher
+from storage.encryption.files import cipher_for, decrypted, encrypted, is_encrypted
 from storage.errors import CorruptionError, DiskFaultError
 from storage.format import (
     DIGEST_BYTES,
@@ -88,7 +90,11 @@ def check_removable(first_removed: int, first_index: int, committed: int) -> Non
 
 
 def write_segment(
-    directory: Path, suffix: str, header: SegmentHeader, records: Iterable[bytes]
+    directory: Path,
+    suffix: str,
+    header: SegmentHeader,
+    records: Iterable[bytes],
+    cipher: Cipher | None = None,
 ) -> Path:
     """Write a new segment, durable on return, and return its path.
 
@@ -97,6 +103,7 @@ def write_segment(
         suffix: QUARANTINE or ARCHIVE.
         header: what it holds and why.
         records: the log records of all indexes of the header, in order.
+        cipher: encrypts the file, after compression.
 
     Raises:
         DiskFaultError: the file could not be written; nothing may be removed then.
@@ -107,11 +114,8 @@ def write_segment(
         path = _free_name(directory, stem, suffix)
         partial = path.with_suffix(PARTIAL)
         with partial.open("wb") as file:
-            if suffix == ARCHIVE:
-                with gzip.GzipFile("", "wb", compresslevel=1, fileobj=file, mtime=0) as packed:
-                    _write(packed, header, records)
-            else:
-                _write(file, header, records)
+            content = _checksummed(_blocks(header, records))
+            file.writelines(encrypted(gzipped(content) if suffix == ARCHIVE else content, cipher))
             file.flush()
             os.fsync(file.fileno())
         partial.rename(path)
@@ -136,14 +140,16 @@ def flush_segment(path: Path) -> None:
         raise DiskFaultError(path, str(error)) from error
 
 
-def read_segment(path: Path) -> Segment:
+def read_segment(path: Path, cipher: Cipher | None = None) -> Segment:
     """Read a segment and check every byte of it.
 
     Raises:
         CorruptionError: the file, a record or the chain is damaged.
+        EncryptionError: it is encrypted and the key is wrong or missing.
         OSError: the file cannot be read.
     """
-    content = path.read_bytes()
+    cipher = (cipher or cipher_for(path)) if is_encrypted(path) else None
+    content = b"".join(decrypted(path, cipher))
     if path.suffix == ARCHIVE:
         try:
             content = gzip.decompress(content)
@@ -174,12 +180,19 @@ def read_segment(path: Path) -> Segment:
     return Segment(first, last, previous, reason, tuple(entries), chain)
 
 
-def _write(file: BinaryIO | gzip.GzipFile, header: SegmentHeader, records: Iterable[bytes]) -> None:
+def gzipped(parts: Iterable[bytes]) -> Iterator[bytes]:
+    """Compress a stream with gzip at level 1."""
+    packer = zlib.compressobj(1, wbits=zlib.MAX_WBITS | 16)
+    yield from filter(None, map(packer.compress, parts))
+    yield packer.flush()
+
+
+def _checksummed(blocks: Iterable[bytes]) -> Iterator[bytes]:
     crc = crc32c(b"")
-    for block in _blocks(header, records):
+    for block in blocks:
         crc = crc32c_extend(crc, block)
-        file.write(block)
-    file.write(_U32.pack(crc))
+        yield block
+    yield _U32.pack(crc)
 
 
 def _blocks(header: SegmentHeader, records: Iterable[bytes]) -> Iterator[bytes]:

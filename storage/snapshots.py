@@ -30,9 +30,7 @@ from storage.format import (
     corruption,
     key_u64,
     payload_digest,
-    seal,
     u64_key,
-    unseal,
 )
 from storage.snapshot_layout import (
     CHUNK_BYTES,
@@ -114,7 +112,11 @@ class LmdbSnapshotStore:
             self._write_chunks(info, payload, pace_bytes_per_s)
             key = u64_key(log_index)
             with self._env.write() as txn:
-                txn.put(key, seal(DATABASE, key, encode_manifest(info)), db=self._manifests)
+                txn.put(
+                    key,
+                    self._env.records.seal(DATABASE, key, encode_manifest(info)),
+                    db=self._manifests,
+                )
             self._env.sync()
         return info
 
@@ -129,8 +131,12 @@ class LmdbSnapshotStore:
             with self._env.write() as txn:
                 self._delete_chunks(txn, info.log_index)
                 for number in range(info.chunks):
-                    txn.put(*_sealed_chunk(info, payload, number), db=self._chunks)
-                txn.put(key, seal(DATABASE, key, encode_manifest(info)), db=self._manifests)
+                    txn.put(*self._sealed_chunk(info, payload, number), db=self._chunks)
+                txn.put(
+                    key,
+                    self._env.records.seal(DATABASE, key, encode_manifest(info)),
+                    db=self._manifests,
+                )
             self._env.sync()
 
     @property
@@ -181,7 +187,7 @@ class LmdbSnapshotStore:
             self._coming = log_index
             key = chunk_key(log_index, number)
             with self._env.write() as txn:
-                txn.put(key, seal(CHUNK_DATABASE, key, data), db=self._chunks)
+                txn.put(key, self._env.records.seal(CHUNK_DATABASE, key, data), db=self._chunks)
 
     def adopt(self, manifest: bytes) -> SnapshotInfo:
         """Make the chunks that were put a snapshot, once they give what the manifest says.
@@ -197,7 +203,7 @@ class LmdbSnapshotStore:
             self._check_payload(info)
             key = u64_key(info.log_index)
             with self._env.write() as txn:
-                txn.put(key, seal(DATABASE, key, manifest), db=self._manifests)
+                txn.put(key, self._env.records.seal(DATABASE, key, manifest), db=self._manifests)
             self._env.sync()
             self._coming = 0
         return info
@@ -314,12 +320,19 @@ class LmdbSnapshotStore:
     ) -> None:
         started = time.monotonic()
         for number in range(info.chunks):
-            key, record = _sealed_chunk(info, payload, number)
+            key, record = self._sealed_chunk(info, payload, number)
             with self._env.write() as txn:
                 txn.put(key, record, db=self._chunks)
             if pace is not None:
                 due = started + (number + 1) * CHUNK_BYTES / pace
                 time.sleep(max(0.0, due - time.monotonic()))
+
+    def _sealed_chunk(
+        self, info: SnapshotInfo, payload: bytes | memoryview, number: int
+    ) -> tuple[bytes, bytes]:
+        key, offset = chunk_key(info.log_index, number), number * CHUNK_BYTES
+        chunk = bytes(payload[offset : offset + CHUNK_BYTES])
+        return key, self._env.records.seal(CHUNK_DATABASE, key, chunk)
 
     def _indexes(self) -> _Indexes:
         with self._env.read() as txn:
@@ -335,7 +348,7 @@ class LmdbSnapshotStore:
             first, last = (kept[-1], kept[0]) if kept else (0, 0)
             raise EntryNotFoundError("snapshot at log index", log_index, first=first, last=last)
         name = f"log index {log_index}"
-        body = unseal(DATABASE, key, record, file=self._env.file, name=name)
+        body = self._env.records.unseal(DATABASE, key, record, file=self._env.file, name=name)
         try:
             return decode_manifest(body)
         except ValueError as error:
@@ -348,7 +361,7 @@ class LmdbSnapshotStore:
             record = txn.get(key, db=self._chunks)
         if record is None:
             raise corruption(self._env.file, CHUNK_DATABASE, name, "the chunk is missing")
-        return unseal(CHUNK_DATABASE, key, record, file=self._env.file, name=name)
+        return self._env.records.unseal(CHUNK_DATABASE, key, record, file=self._env.file, name=name)
 
     def _delete(self, log_index: int) -> None:
         key = u64_key(log_index)
@@ -370,15 +383,6 @@ class LmdbSnapshotStore:
         found = cursor.set_range(u64_key(log_index))
         while found and key_u64(cursor.key()) == log_index:
             found = cursor.delete()
-
-
-def _sealed_chunk(
-    info: SnapshotInfo, payload: bytes | memoryview, number: int
-) -> tuple[bytes, bytes]:
-    """Key and record of a chunk."""
-    offset = number * CHUNK_BYTES
-    key = chunk_key(info.log_index, number)
-    return key, seal(CHUNK_DATABASE, key, bytes(payload[offset : offset + CHUNK_BYTES]))
 
 
 def orphan_chunk_indexes(

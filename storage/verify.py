@@ -22,7 +22,8 @@ from typing import Final
 
 from storage.child import child_environment
 from storage.data_directory import environment_paths
-from storage.errors import REBUILD, RENEW, DataDirectoryAccessError, ForeignDataError
+from storage.encryption.keyring import KEYRING_FILE, load_cipher, refuse_unfinished_rewrite
+from storage.errors import REBUILD, RENEW, DataDirectoryAccessError, ForeignDataError, StorageError
 from storage.marker import MARKER_FILE
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE
 from storage.verify_content import NEEDS, STAGES, Fault, Findings, run_stage
@@ -77,6 +78,9 @@ def verify(path: Path, *, progress: Progress | None = None) -> VerifyReport:
     if not any(one.exists() for one in (path / MARKER_FILE, log / DATA_FILE, index / DATA_FILE)):
         raise ForeignDataError(path, "there is no data directory here", "Check the path.")
     _check_access(path)
+    refuse_unfinished_rewrite(path)
+    if (path / KEYRING_FILE).exists():
+        load_cipher(path)  # a wrong key is a refusal, not damage
     gathered = _Gathered()
     skipped: list[str] = []
     waiting = list(STAGES)
@@ -189,7 +193,7 @@ def _main(arguments: Sequence[str]) -> int:
         return 2
     try:
         report = verify(Path(arguments[0]))
-    except ForeignDataError as error:
+    except StorageError as error:
         sys.stderr.write(f"{error}\n")
         return 2
     for line in (*report.faults, *report.notes):

@@ -32,7 +32,7 @@ from storage.event_layout import decode_batch, decode_index
 from storage.format import key_u64, unseal
 from storage.lock import is_held
 from storage.log_table import read_base
-from storage.marker import FORMAT_VERSION, MARKER_FILE, read_marker
+from storage.marker import MARKER_FILE, read_marker
 from storage.pages import DATA_FILE, structure_faults, way_out
 from storage.segment import QUARANTINE, read_segment
 from storage.snapshots import LmdbSnapshotStore, orphan_chunk_indexes
@@ -152,7 +152,7 @@ def _check_directory(path: Path, findings: Findings) -> None:
         file = str(path / MARKER_FILE)
         what = "the marker file is missing"
         findings.fault(Fault(file, "", "", what, "Restore it from a copy of this directory."))
-    elif marker.format_version == FORMAT_VERSION:
+    elif marker.has_wal:
         check_wal(path, read_live)
     for environment in environment_paths(path)[:2]:
         try:
@@ -214,7 +214,7 @@ def _check_events(env: LmdbEnv, findings: Findings) -> None:
         if batches % _PROGRESS_EVERY == 0:
             findings.progress(batches, total)
         try:
-            body = unseal(events.DATABASE, key, record, file=env.file, name=name)
+            body = env.records.unseal(events.DATABASE, key, record, file=env.file, name=name)
             batch, names = decode_batch(body)
         except CorruptionError as error:
             findings.fault(error)
@@ -246,7 +246,7 @@ def _check_index(env: LmdbEnv, findings: Findings) -> None:
         count += 1
         name = f"key {key.hex()}"
         try:
-            body = unseal(events.INDEX_DATABASE, key, record, file=env.file, name=name)
+            body = env.records.unseal(events.INDEX_DATABASE, key, record, file=env.file, name=name)
         except CorruptionError as error:
             findings.fault(error)
             continue
@@ -275,7 +275,9 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
     for done, (_, _, file) in enumerate(reversed(files)):
         findings.progress(done, len(files))
         try:
-            segment = read_segment(file)
+            segment = read_segment(file, env.cipher)
+        except FileNotFoundError:
+            continue  # the node moved it to S3 or expired it meanwhile
         except CorruptionError as error:
             findings.fault(error)
             continue

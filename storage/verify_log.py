@@ -16,7 +16,7 @@ import lmdb
 from storage.env import LmdbEnv
 from storage.errors import LOG_IS_BEHIND, CorruptionError, StorageError
 from storage.events import LmdbEventStore
-from storage.format import corruption, decode_log_record, key_u64, next_chain_digest, u64_key
+from storage.format import corruption, key_u64, next_chain_digest, u64_key
 from storage.journal import LmdbJournal, follow_up, wal_of
 from storage.log_table import DATABASE, read_base
 
@@ -65,7 +65,7 @@ def check_log(
         progress(walk.checked, stored)
     if walk.digest is not None:
         try:
-            waiting, walk.digest, _ = follow_up(lap, last, walk.digest, env.file)
+            waiting, walk.digest, _ = follow_up(lap, last, walk.digest, env)
         except CorruptionError as error:
             fault(error)
         else:
@@ -129,7 +129,7 @@ def _check_record(
 ) -> bytes | None:
     """Check one record and return the chain digest after it; None when it is damaged."""
     try:
-        stored, entry = decode_log_record(record, index, env.file)
+        stored, entry = env.records.decode_log(record, index, env.file)
     except CorruptionError as error:
         fault(error)
         return None

@@ -125,7 +125,8 @@ LIBRARIES: dict[str, str] = {
     "google.protobuf": r"exchange\.(services|gateway|client|api)(\.\w+)*|replication(\.\w+)+",
     "google.rpc": r"exchange\.(services|gateway|client)(\.\w+)*",
     "click": r"cli(\.\w+)*",
-    "cryptography": r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
+    "cryptography": r"storage\.encryption\.\w+|"
+    r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
     r"|exchange\.gateway\.access\.revocation_lists",
     "rich": r"cli(\.\w+)*",
     "exchange_calendars": r"exchange\.schedule\.sessions",

@@ -1,0 +1,1 @@
+"""Encryption at rest: a master key wraps data keys, which encrypt records and files."""
