@@ -62,6 +62,13 @@ TABLE = {
         HERE + "operations.journal", "journal", "The log of a data directory: verify, dump."
     ),
     "snapshot": Lazy(HERE + "operations.snapshot", "snapshot", "Snapshots: create, list, verify."),
+    "backup": Lazy(
+        HERE + "operations.backup", "backup", "Online backups: create, verify, restore."
+    ),
+    "archive": Lazy(HERE + "operations.archive", "archive", "The log archive on S3: list, fetch."),
+    "encryption": Lazy(
+        HERE + "operations.encryption", "encryption", "Encryption at rest: keygen, enable, rotate."
+    ),
     "digest": Lazy(HERE + "operations.digest", "digest", "Digests of state and events."),
     "pki": Lazy(
         HERE + "operations.pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."

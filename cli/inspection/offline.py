@@ -71,13 +71,31 @@ def _instead_of(data: Path) -> str:
 @contextmanager
 def told(data: Path) -> Iterator[None]:
     """Turn errors of the storage, and of what is installed, into a message and an exit status."""
-    from exchange.errors import OperatorFault
-    from storage.errors import CorruptionError, StorageError
     from storage.marker import read_marker
 
-    try:
+    with storage_errors():
         if not data.is_dir() or read_marker(data) is None:
             raise click.UsageError(_instead_of(data))
+        yield
+
+
+def node_directories(data: Path) -> list[Path]:
+    """The data directory itself, or those of the local cluster in it."""
+    from storage.marker import MARKER_FILE
+
+    markers = [*data.glob(MARKER_FILE), *data.glob(f"nodes/*/data/{MARKER_FILE}")]
+    if not markers:
+        raise click.UsageError(_instead_of(data))
+    return sorted(marker.parent for marker in markers)
+
+
+@contextmanager
+def storage_errors() -> Iterator[None]:
+    """Turn a storage error into a message and an exit status."""
+    from exchange.errors import OperatorFault
+    from storage.errors import CorruptionError, StorageError
+
+    try:
         yield
     except CorruptionError as error:
         warn(f"damaged: {error}")
@@ -88,3 +106,14 @@ def told(data: Path) -> Iterator[None]:
     except OperatorFault as error:
         warn(str(error))
         sys.exit(exit_codes.USAGE)
+
+
+@contextmanager
+def file_errors() -> Iterator[None]:
+    """As `storage_errors`, and for a full disk or a missing permission too."""
+    try:
+        with storage_errors():
+            yield
+    except OSError as error:
+        warn(str(error))
+        sys.exit(exit_codes.REFUSED)

@@ -14,6 +14,7 @@ A relative path counts from the directory of the file, so a folder that holds bo
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Annotated, Literal, TypeVar
 
@@ -118,10 +119,31 @@ class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         days: entries of a day (UTC) go so many days later, by the time of the newest entry.
         bytes: that log and events take in the database; snapshots and archive come on top, and what
             no snapshot covers stays.
+        consumer_events: events beyond these limits that are kept for a registered consumer that
+            has not stored them. An alarm is raised when it lags by half as many.
+        archive_bytes: the oldest files of the local archive are deleted beyond this; 0 = never.
+        archive_url: s3://BUCKET/PREFIX to move archive files to; "" = they stay local.
+        archive_endpoint, archive_region: of the S3 service; "" = from the AWS environment.
     """
 
     days: Annotated[int, msgspec.Meta(ge=0)] = 0
     bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
+    consumer_events: Annotated[int, msgspec.Meta(ge=0)] = 100_000_000
+    archive_bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
+    archive_url: str = ""
+    archive_endpoint: str = ""
+    archive_region: str = ""
+
+
+class EncryptionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Encryption at rest.
+
+    Attributes:
+        key: path or `pkcs11:` URI of the master key. A new directory is encrypted with it and a
+            plain one is refused. "" = plain, or the key that an encrypted directory recorded.
+    """
+
+    key: str = ""
 
 
 class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -170,6 +192,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     retention: RetentionConfig = RetentionConfig()
     cluster: ClusterConfig | None = None
     chaos: ChaosConfig = ChaosConfig()
+    encryption: EncryptionConfig = EncryptionConfig()
 
     def listen_address(self) -> tuple[str, int]:
         """Host and port of the API. Raises OperatorFault if `listen` is not HOST:PORT."""
@@ -209,6 +232,8 @@ def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
         }
         return msgspec.structs.replace(part, **paths)
 
+    if not config.encryption.key.startswith("pkcs11:"):
+        config = msgspec.structs.replace(config, encryption=placed(config.encryption, "key"))
     cluster = config.cluster
     if cluster is not None:
         links = placed(cluster.tls, "cert", "key", "ca", "crl")
@@ -260,6 +285,7 @@ def check_config(config: NodeConfig) -> None:
                 "tls.certificate_file and tls.key_file"
             )
     _check_limits(config.limits)
+    _check_retention(config.retention)
     if config.cluster is not None:
         check_cluster(config.cluster, config.node_name, config.cluster_id)
     on_loopback = config.is_loopback() and (config.cluster is None or config.cluster.is_loopback)
@@ -284,3 +310,17 @@ def _check_limits(limits: LimitsConfig) -> None:
         if value > most:
             name = f"limits.{bound} = {most}" if isinstance(bound, str) else str(most)
             raise OperatorFault(f"limits.{key} = {value} exceeds {name}: {why}")
+
+
+def _check_retention(retention: RetentionConfig) -> None:
+    url = retention.archive_url
+    if url and not re.fullmatch(r"s3://[\w.-]+(/.*)?", url):
+        raise OperatorFault(
+            f"retention.archive_url = {url!r} must be s3://BUCKET/PREFIX; for another disk, make "
+            "DATA/archive a link"
+        )
+    if url and retention.archive_bytes:
+        raise OperatorFault(
+            "retention.archive_bytes bounds a local archive only; with archive_url, use the "
+            "bucket's lifecycle rules"
+        )

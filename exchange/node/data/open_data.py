@@ -42,6 +42,7 @@ def open_data(config: NodeConfig) -> DataDirectory:
         cluster_id=cluster_id,
         log_map_bytes=config.log_map_bytes,
         index_map_bytes=config.index_map_bytes,
+        key=config.encryption.key,
     )
     try:
         _take_rules(data)

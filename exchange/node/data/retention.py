@@ -7,6 +7,7 @@ epoch.
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Mapping
 from typing import Final
 
 from exchange.config.node_config import RetentionConfig
@@ -56,3 +57,33 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
         wanted = max(wanted, first + -(-(end - first) * excess // size))
     # Last, because it reads a whole snapshot.
     return min(wanted, first_needed(data)) if wanted > first else first
+
+
+def held_for_consumers(
+    data: DataDirectory, limits: RetentionConfig, kept: int, positions: Mapping[str, int]
+) -> tuple[int, str]:
+    """Lower `kept` to what registered consumers still need; also return the alarm, or "".
+
+    Args:
+        positions: the last event that each consumer has stored.
+    """
+    events, alarms, held = data.events, [], kept
+    cut = events.first_seq_from(kept)
+    bound = limits.consumer_events
+    for name, stored in sorted(positions.items()):
+        owed = cut - 1 - stored  # events that are kept only for this consumer
+        if owed > bound or stored + 1 < events.first_seq:
+            alarms.append(
+                f"consumer {name} stopped at seq {stored} and its events are no longer kept "
+                f"(retention.consumer_events = {bound}): rebuild or remove it"
+            )
+            continue
+        if owed > 0:
+            held = min(held, events.read_from(stored + 1, 1)[0].log_index)
+        # The cut can jump by a whole day, so the warning looks at the lag and not at `owed`.
+        if 0 < bound < 2 * (lag := events.last_seq - stored):
+            alarms.append(
+                f"consumer {name} is {lag} events behind; retention stops waiting for it beyond "
+                f"retention.consumer_events = {bound}"
+            )
+    return held, "; ".join(alarms)

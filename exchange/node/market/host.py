@@ -174,6 +174,7 @@ class MarketHost:
             self._log,
             history,
             alarm=partial(self.alarms.set, "retention"),
+            node_name=self.config.node_name,
             on_fault=self._around.on_fault,
         )
         self._pruner.start()

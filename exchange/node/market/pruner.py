@@ -14,16 +14,16 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, Final, ParamSpec, TypeVar
 
 from exchange.config.node_config import RetentionConfig
 from exchange.feeds.history import History
-from exchange.node.data.retention import first_kept
+from exchange.node.data.retention import first_kept, held_for_consumers
 from exchange.sequencer.ports import ReplicatedLog
-from storage.archive import ArchiveChild, ArchiveError
+from storage.archive import ArchiveChild, ArchiveError, expire
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError
 
@@ -64,6 +64,8 @@ class Pruner:
         history: its events, which go with their entries.
         alarm: is told why the log cannot be kept within its limits; "" = it can.
         on_fault: the node must stop.
+        node_name: its folder in the S3 archive.
+        consumers: gives the last event that each registered consumer has stored.
     """
 
     def __init__(
@@ -75,7 +77,12 @@ class Pruner:
         *,
         alarm: Callable[[str], None],
         on_fault: Callable[[BaseException], None],
+        node_name: str = "n1",
+        consumers: Callable[[], Mapping[str, int]] = dict,
     ) -> None:
+        self._node_name = node_name
+        self._consumers = consumers
+        self._consumer_alarm = ""
         self._limits = limits
         self._data = data
         self._log = replicated
@@ -109,19 +116,22 @@ class Pruner:
                 await self.prune()
             except (ArchiveError, CorruptionError) as error:
                 log.warning("the log keeps its old entries: %s", error)
-                self._alarm(f"the log cannot be kept within [retention]: {error}")
+                self._report(f"the log cannot be kept within [retention]: {error}")
             except Exception as error:  # outermost: of this task; a failed write stops the node
                 self._on_fault(error)
                 return
             else:
                 is_held = 0 < self._held_at == held_before  # since the last look: not for a moment
-                self._alarm(FOLLOWER_BEHIND.format(self._held_at) if is_held else "")
+                self._report(FOLLOWER_BEHIND.format(self._held_at) if is_held else "")
             await asyncio.sleep(CHECK_PERIOD_S)
 
     async def prune(self) -> None:
         """Remove what is beyond the limits and may go."""
         self._held_at = 0
         kept = await self._do(first_kept, self._data, self._limits)
+        kept, self._consumer_alarm = await self._do(
+            held_for_consumers, self._data, self._limits, kept, dict(self._consumers())
+        )
         while self._log.first_index < kept:
             stop = await self._do(self._archive.write, kept)
             while await _rested(await self._do(self._delete_some, stop), PAUSES):
@@ -133,6 +143,19 @@ class Pruner:
         seq = await self._history.first_seq_from(self._log.first_index)
         while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
             pass
+        await self._do(self._bound_archive)
+
+    def _bound_archive(self) -> None:
+        limits, before = self._limits, self._log.first_index
+        if limits.archive_url:
+            folder = f"{self._data.marker.cluster_id}/{self._node_name}"
+            url = f"{limits.archive_url.rstrip('/')}/{folder}"
+            self._archive.upload(before, url, limits.archive_endpoint, limits.archive_region)
+        elif limits.archive_bytes:
+            expire(self._data.archive_path, limits.archive_bytes, before)
+
+    def _report(self, problem: str) -> None:
+        self._alarm("; ".join(filter(None, (problem, self._consumer_alarm))))
 
     # How long the log was busy with it, seconds; 0 when nothing more can go.
     def _delete_some(self, stop: int) -> float:

@@ -1,0 +1,81 @@
+"""Where a local exchange keeps what is backed up, and how a restore lays it out again."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
+from exchange.config.node_config import load_config
+from exchange.node.backup.create import new_directory
+from exchange.node.backup.layout import Backup
+from exchange.node.backup.restore import Restored, restore_node
+from exchange.node.backup.service_files import (
+    SECRETS_KEY,
+    SERVICES,
+    NamedContent,
+    read_tree,
+    restore_files,
+)
+from storage.durable import fsync_directory
+from storage.encryption.keyring import master_for
+from storage.lock import LOCK_FILE
+from storage.marker import MARKER_FILE, read_marker
+
+SERVICES_CONFIG = "services.toml"
+
+
+def directory_of(pid: int, cluster_id: str) -> Path | None:
+    """The data directory that a node on this machine holds locked."""
+    for descriptor in Path(f"/proc/{pid}/fd").glob("*"):
+        with suppress(FileNotFoundError):  # closed meanwhile
+            path = descriptor.readlink()
+            marker = read_marker(path.parent) if path.name == LOCK_FILE else None
+            if marker and marker.cluster_id == cluster_id:
+                return path.parent
+    return None
+
+
+def companions(data: Path, config: Path | None, services: Path | None) -> Iterator[NamedContent]:
+    """The service files and credentials that belong to the node with this data directory."""
+    data = data.absolute()
+    root = data.parents[2] if data.match(f"{NODES_DIR}/*/data") else data
+    secrets_key = data / SECRETS_KEY
+    config = config or data.parent / "node.toml"
+    node = load_config(config) if config.is_file() else None
+    if node and Path(node.data_dir).resolve() == data.resolve():
+        if node.cluster:
+            secrets_key = Path(node.cluster.tls.ca).parent / SECRETS_KEY
+        if node.auth.token_file:
+            yield from read_tree("tokens.toml", Path(node.auth.token_file))
+    yield from read_tree(SERVICES, services or root / SERVICES)
+    yield from read_tree(SERVICES_CONFIG, root / SERVICES_CONFIG)
+    yield from read_tree(SECRETS_KEY, secrets_key)
+
+
+def restore(
+    backup: Backup, data: Path, last: int, *, port: int | None, cluster_id: str, key: str
+) -> Restored:
+    """Restore into `data`: a local cluster at `port`, or one data directory if that is None."""
+    key = key and master_for(data, key).source
+    with new_directory(data):
+        staging = data / "restoring"  # inside, since `data` may be a mount point
+        directories, secrets_key = [staging], staging / SECRETS_KEY
+        cluster_id = cluster_id or f"lockstep-{uuid.uuid4().hex[:12]}"
+        if port is not None:
+            nodes = lay_out(staging, port, tables={"encryption": {"key": key}} if key else None)
+            cluster_id = load_config(nodes[0].config).cluster_id
+            directories = [node.data for node in nodes if node.kind != "arbiter"]
+            secrets_key = staging / PKI_DIR / SECRETS_KEY
+        done = [
+            restore_node(backup, one, last, cluster_id=cluster_id, key=key) for one in directories
+        ]
+        restore_files(backup, staging, secrets_key, is_rewound=last < backup.manifest.last_index)
+        # What makes it startable moves last.
+        for path in sorted(staging.iterdir(), key=lambda one: one.name in {MARKER_FILE, NODES_DIR}):
+            path.rename(data / path.name)
+            fsync_directory(data)
+        staging.rmdir()
+    return done[0]

@@ -1,0 +1,41 @@
+"""Change a node.toml and keep its comments and layout."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import tomlkit
+
+from exchange.config.node_config import load_config
+from storage.durable import fsync_directory, write_durably
+
+
+@contextmanager
+def edited(path: Path, target: Path | None = None) -> Iterator[Any]:
+    """Yield the file's tables; the result replaces it, or `target`, only if it is valid."""
+    document = tomlkit.parse(path.read_text("utf-8-sig"))
+    yield document
+    target = (target or path).resolve()
+    draft = target.with_name(f"{target.name}.new")
+    try:
+        write_durably(draft, tomlkit.dumps(document).encode())
+        shutil.copymode(path, draft)
+        load_config(draft)
+        draft.replace(target)
+        fsync_directory(target.parent)
+    finally:
+        draft.unlink(missing_ok=True)
+
+
+def record_key(data: Path, source: str) -> bool:
+    """Name the master key in the node.toml beside a data directory; False if there is none."""
+    path = data.absolute().parent / "node.toml"
+    if not path.is_file() or Path(load_config(path).data_dir).resolve() != data.resolve():
+        return False
+    with edited(path) as document:
+        document["encryption"] = {"key": source}
+    return True

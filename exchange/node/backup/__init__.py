@@ -1,0 +1,1 @@
+"""Online backups of a node and its services, and restores from them."""

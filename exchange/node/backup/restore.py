@@ -1,0 +1,135 @@
+"""Build a new data directory from a verified backup, up to a chosen entry.
+
+The result has no node identity, so it starts alone or as a member of a new cluster. It is
+recovered here exactly as a node would recover it, which proves that it starts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Final, NamedTuple, TypeVar
+
+import msgspec
+
+from exchange.engine.build import AUTO
+from exchange.feeds.history import History
+from exchange.model.batch import EventBatch
+from exchange.model.codec import decode_entry_head
+from exchange.model.packed_batch import unpack
+from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
+from exchange.node.data.node_identity import PROMISED_KEY
+from exchange.node.market.engine_recovery import recover_engine
+from exchange.schedule.moments import show_moment
+from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.register import REGISTER_KEY, RegisterValue
+from storage.data_directory import DataDirectory
+from storage.encryption.files import copy_file
+from storage.event_layout import EventBatchRecord
+
+T = TypeVar("T")
+
+_WRITE_BYTES: Final = 4 << 20
+
+
+class Restored(NamedTuple):
+    """Where a restored market stands."""
+
+    log_index: int
+    seq: int
+    time_ns: int
+    state_digest: str
+
+
+def earliest_index(backup: Backup) -> int:
+    """The oldest entry that the backup can be restored to."""
+    return 1 if backup.oldest_index == 1 else backup.snapshots[0].log_index
+
+
+def restore_point(
+    backup: Backup, *, index: int | None = None, seq: int | None = None, time_ns: int | None = None
+) -> int:
+    """The last entry to restore. Raises BackupError if the backup does not cover it."""
+    first, last = earliest_index(backup), backup.manifest.last_index
+    if seq is not None:
+        index = _entry_of(backup, seq)
+    elif time_ns is not None:
+        for at, entry, _ in backup.entries(first, last):
+            if decode_entry_head(entry).ts_ns > time_ns:
+                break
+            index = at
+        if index is None:
+            raise BackupError(
+                f"{show_moment(time_ns)} is before entry {first}, the earliest restore point; "
+                "choose a later time or an older backup"
+            )
+    if index is not None and not first <= index <= last:
+        raise BackupError(f"cannot restore to entry {index}: the backup covers {first} to {last}")
+    return index or last
+
+
+def restore_node(backup: Backup, path: Path, last: int, *, cluster_id: str, key: str) -> Restored:
+    """Create the data directory `path` with the entries up to `last`."""
+    manifest = backup.manifest
+    snapshots = [info.log_index for info in backup.snapshots if info.log_index <= last]
+    with DataDirectory.open(path, create=True, cluster_id=cluster_id, key=key) as data:
+        epoch = manifest.epoch + PROMOTION_EPOCHS  # above what clients saw after the backup
+        register = msgspec.json.encode(RegisterValue(cluster_id, epoch=epoch))
+        promised = epoch.to_bytes(8, "little")
+        data.meta.put_many({**manifest.facts, REGISTER_KEY: register, PROMISED_KEY: promised})
+        _restore_log(backup, data, manifest.first_index if snapshots else 1, last)
+        for index in snapshots:
+            records = backup.records(f"{SNAPSHOTS}/{index}")
+            description = next(records)
+            for number, chunk in enumerate(records):
+                data.snapshots.put_chunk(index, number, chunk)
+            data.snapshots.adopt(description)
+        history = History(data.events, EventBatchRecord, _raise)
+        if snapshots or manifest.first_index == 1:  # the replay below must agree with these
+            rows = (row for row in backup.events() if row.log_index <= last)
+            for group in _groups(rows, lambda row: len(row.payload)):
+                history.replayed([EventBatch(unpack(row.payload)) for row in group])
+        engine, _ = recover_engine(AUTO, data, history, last)
+        return Restored(last, engine.next_event_seq - 1, engine.now_ns, engine.digest().hex())
+
+
+def _entry_of(backup: Backup, seq: int) -> int:
+    low = high = 0
+    for batch in backup.events():
+        low, high = low or batch.first_seq, batch.last_seq
+        if low <= seq <= high:
+            return batch.log_index
+    raise BackupError(
+        f"cannot restore to seq {seq}: the backup indexes seq {low} to {high}; "
+        "choose one of these, or use --to-index or --to-time"
+    )
+
+
+def _restore_log(backup: Backup, data: DataDirectory, first: int, last: int) -> None:
+    if first > 1:
+        following = next(backup.entries(first, first), None)
+        digest = following[2] if following else backup.manifest.chain_digest
+        data.journal.begin_after(first - 1, digest)
+    for group in _groups(backup.entries(first, last), lambda row: len(row[1])):
+        data.journal.append([row[:2] for row in group], committed=group[-1][0])
+    for low, high, path in backup.segments:
+        if low < first and high <= last:
+            data.archive_path.mkdir(exist_ok=True)
+            copy_file(path, data.archive_path / path.name, backup.cipher, data.journal.cipher)
+
+
+def _groups(rows: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    group: list[T] = []
+    size = 0
+    for row in rows:
+        group.append(row)
+        size += size_of(row)
+        if size >= _WRITE_BYTES:
+            yield group
+            group, size = [], 0
+    if group:
+        yield group
+
+
+def _raise(error: BaseException) -> None:
+    raise error

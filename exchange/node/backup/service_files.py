@@ -1,0 +1,75 @@
+"""What a backup holds besides the market: the services' files and the key of the API secrets."""
+
+from __future__ import annotations
+
+import sqlite3
+import tempfile
+from collections.abc import Iterator
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import BinaryIO, Final
+
+from exchange.node.backup.layout import Backup, BackupError
+from storage.durable import write_durably
+
+SERVICES, SECRETS_KEY = "services", "secrets.key"
+SET_ASIDE: Final = "services.at-backup"
+"""Where service state goes that is newer than the restore point."""
+
+_SQLITE: Final = b"SQLite format 3\0"
+_TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".pid", ".copy")
+_POSITIONS: Final = ("checkpoint", ".sqlite", ".sqlite3", ".db", ".json")
+
+NamedContent = tuple[str, Iterator[bytes]]
+
+
+def read_tree(name: str, root: Path) -> Iterator[NamedContent]:
+    """A file, or every file under a directory that services are writing to.
+
+    Checkpoints and databases are read first and the directory is then listed again, so data files
+    are never older than the position that refers to them.
+    """
+    for positions in (True, False):
+        for path in _files(root):
+            if path.name.endswith(_POSITIONS) == positions:
+                try:
+                    file = path.open("rb")
+                except FileNotFoundError as error:
+                    raise BackupError(f"a service just replaced {path}; try again") from error
+                with file:
+                    yield str(name / path.relative_to(root)), _content(path, file)
+
+
+def restore_files(backup: Backup, root: Path, secrets_key: Path, *, is_rewound: bool) -> None:
+    """Write the service files under `root`, readable by their owner only."""
+    for name, stored in backup.manifest.service_files.items():
+        path = secrets_key if name == SECRETS_KEY else root / name
+        if is_rewound and Path(name).is_relative_to(SERVICES):
+            path = root / SET_ASIDE / Path(name).relative_to(SERVICES)
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_durably(path, backup.content(stored))
+        path.chmod(0o600)
+
+
+def _files(root: Path) -> list[Path]:
+    if not root.is_dir():
+        return [root] if root.is_file() else []
+    found = sorted(root.iterdir())
+    return [file for one in found if not one.name.endswith(_TRANSIENT) for file in _files(one)]
+
+
+def _content(path: Path, file: BinaryIO) -> Iterator[bytes]:
+    head = file.read(len(_SQLITE))
+    if head != _SQLITE:
+        yield head
+        yield from iter(partial(file.read, 1 << 20), b"")
+        return
+    # The plain copy stays on the database's own volume, which may be the encrypted one.
+    with tempfile.NamedTemporaryFile(dir=path.parent, suffix=".copy") as copy:
+        try:
+            with closing(sqlite3.connect(path, timeout=60)) as database:
+                database.execute("VACUUM INTO ?", (copy.name,))  # leaves out erased rows
+        except sqlite3.Error as error:
+            raise BackupError(f"cannot copy the database {path}: {error}") from error
+        yield from iter(partial(copy.read, 1 << 20), b"")
