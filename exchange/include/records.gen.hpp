@@ -128,9 +128,9 @@ enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_
 constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 90; }
 
 namespace EventKind {
-enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RULES_ACTIVATED_ = 90 };
+enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RULES_ACTIVATED_ = 90, REQUEUED_ = 99 };
 }
-constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 90; }
+constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 90 || v == 99; }
 
 struct NewOrder {
   uint32_t member_id{};
@@ -2992,6 +2992,27 @@ inline bool get(In& in, RulesActivated& r) {
   return true;
 }
 
+struct Requeued {
+  uint32_t instrument_id{};
+  uint64_t order_id{};
+  uint8_t is_parked{};
+  bool operator==(const Requeued&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const Requeued& r) {
+  out.u32(r.instrument_id);
+  out.u64(r.order_id);
+  out.u8(r.is_parked);
+}
+inline bool get(In& in, Requeued& r) {
+  if (!in.need(13, "Requeued")) return false;
+  r.instrument_id = load<uint32_t>(in.at());
+  r.order_id = load<uint64_t>(in.at() + 4);
+  r.is_parked = load<uint8_t>(in.at() + 12);
+  in.skip(13);
+  return true;
+}
+
 struct HeadRow {
   uint64_t applied_index{};
   uint64_t next_event_seq{};
@@ -4102,6 +4123,7 @@ constexpr uint8_t kind_of(const DarkRulesChanged*) { return 70; }
 constexpr uint8_t kind_of(const DarkIndication*) { return 71; }
 constexpr uint8_t kind_of(const DarkCrossed*) { return 72; }
 constexpr uint8_t kind_of(const RulesActivated*) { return 90; }
+constexpr uint8_t kind_of(const Requeued*) { return 99; }
 
 // Decodes the content of a command record and hands it to `visit`; false and a reason in
 // `in` where it is no command.

@@ -97,6 +97,7 @@ class EventKind(IntEnum):
     DARK_CROSSED = 72
 
     RULES_ACTIVATED = 90
+    REQUEUED = 99
 
 
 class Accepted(msgspec.Struct, frozen=True, gc=False):
@@ -164,6 +165,17 @@ class Restated(msgspec.Struct, frozen=True, gc=False):
 
     reason: int
     order: OrderState
+
+
+class Requeued(msgspec.Struct, frozen=True, gc=False):
+    """An order lost its queue position with unchanged terms; for order-by-order feeds.
+
+    `is_parked` 1 = it now waits beside the book for the closing call.
+    """
+
+    instrument_id: int
+    order_id: int
+    is_parked: int
 
 
 class Triggered(msgspec.Struct, frozen=True, gc=False):
@@ -358,6 +370,7 @@ Event = (
     | Replaced
     | Expired
     | Restated
+    | Requeued
     | Triggered
     | TermsChanged
     | CancelRejected

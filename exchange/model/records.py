@@ -181,6 +181,7 @@ EVENTS: dict[int, Layout[Any]] = {
     ),
     E.EXPIRED: Layout(e.Expired, "reason u8, expired_qty i64, order record", ORDER_STATE),
     E.RESTATED: Layout(e.Restated, "reason u8, order record", ORDER_STATE),
+    E.REQUEUED: Layout(e.Requeued, "instrument_id u32, order_id u64, is_parked u8"),
     E.TRIGGERED: Layout(e.Triggered, "trigger_price i64, order record", ORDER_STATE),
     E.TERMS_CHANGED: Layout(e.TermsChanged, "order record, terms record", ORDER_STATE, ORDER_TERMS),
     E.CANCEL_REJECTED: Layout(

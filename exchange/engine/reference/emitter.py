@@ -6,13 +6,15 @@ held back, and `finish` closes each command with LevelChanged, BboChanged and th
 
 from __future__ import annotations
 
+from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import CALL_PHASES
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.codec import encode_event
 from exchange.model.enums import Phase
-from exchange.model.event import BboChanged, Event, PhaseChanged
+from exchange.model.event import BboChanged, Event, PhaseChanged, Requeued
 from exchange.model.risk_event import EmergencyClosed
+from exchange.model.rules_version import RULES_9
 
 _CONTINUOUS = Phase.CONTINUOUS.value
 
@@ -31,6 +33,11 @@ class Emitter:
     def emit(self, event: Event) -> None:
         """Append an event of the running command."""
         self.records.append(encode_event(event, self.command_no))
+
+    def requeued(self, order: Order, *, is_parked: bool = False) -> None:
+        """Report a change of queue position that no other event implies."""
+        if order.price and self._state.rules_version >= RULES_9:
+            self.emit(Requeued(order.instrument_id, order.order_id, int(is_parked)))
 
     def emit_last(self, event: PhaseChanged | EmergencyClosed) -> None:
         """Append a phase change or an emergency close after the book events (R11.1)."""

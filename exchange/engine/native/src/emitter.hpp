@@ -52,6 +52,11 @@ class Emitter {
     }
     if (!held_.empty()) [[unlikely]] let_go();
   }
+  // Reports a change of queue position that no other event implies.
+  [[gnu::cold]] void requeued(const Order* o, bool is_parked = false) {
+    if (o->price && state_.rules_version >= kRules9)
+      emit(Requeued{o->instrument_id, o->order_id, is_parked});
+  }
 
  private:
   static constexpr bool is_frequent(int kind) {

@@ -41,7 +41,7 @@ def move_on(state: State, out: Emitter, listing: Listing, to: Phase, why: Why) -
     """Go to CONTINUOUS or POST_CLOSE, by the uncross where one is due."""
     executed = False
     if to == Phase.CONTINUOUS and listing.session.halted_from == Phase.CLOSING_AUCTION:
-        lead_to(state, listing, to)  # AT_THE_CLOSE orders go on waiting
+        lead_to(state, out, listing, to)  # AT_THE_CLOSE orders go on waiting
     if _uncross_is_due(listing, to):
         found = _found(state, listing, to, why)
         if found.price and not listing.instrument.band().holds(found.price):

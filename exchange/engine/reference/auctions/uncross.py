@@ -91,6 +91,7 @@ def undo_crossing(state: State, out: Emitter, listing: Listing) -> None:
         is_kept = is_prevented(earlier, later) and not is_prevented(later, earlier)
         incoming = earlier if is_kept else later
         state.withdraw(incoming)
+        out.requeued(incoming)
         match(state, out, listing, incoming)
         if incoming.leaves_qty:
             state.rest(incoming)

@@ -47,7 +47,7 @@ def move(state: State, out: Emitter, listing: Listing, phase: Phase, why: Why) -
     listing.phase = phase.value
     if Phase.CONTINUOUS in (phase, previous):
         begin_crossings(state, listing)
-    _park_or_gather(state, listing, was_closing=was_closing)
+    _park_or_gather(state, out, listing, was_closing=was_closing)
     out.emit_last(PhaseChanged(instrument_id, phase.value, previous, *why))
 
 
@@ -61,20 +61,20 @@ def forget_reopening(state: State, listing: Listing) -> None:
         session.holds &= ~BREAKERS
 
 
-def lead_to(state: State, listing: Listing, phase: int) -> None:
+def lead_to(state: State, out: Emitter, listing: Listing, phase: int) -> None:
     """Let the reopening of a halted instrument lead to another phase."""
     was_closing = is_in_closing_call(listing)
     listing.session.halted_from = phase
-    _park_or_gather(state, listing, was_closing=was_closing)
+    _park_or_gather(state, out, listing, was_closing=was_closing)
 
 
 def hold_back(state: State, out: Emitter, listing: Listing, phase: Phase, operator: str) -> None:
     """Halt a closed instrument in the moment in which it would open into this phase (R7.4)."""
     move(state, out, listing, Phase.HALTED, (operator, "halted while closed"))
-    lead_to(state, listing, phase.value)
+    lead_to(state, out, listing, phase.value)
 
 
-def _park_or_gather(state: State, listing: Listing, *, was_closing: bool) -> None:
+def _park_or_gather(state: State, out: Emitter, listing: Listing, *, was_closing: bool) -> None:
     is_closing = is_in_closing_call(listing)
     if is_closing == was_closing:
         return
@@ -83,11 +83,13 @@ def _park_or_gather(state: State, listing: Listing, *, was_closing: bool) -> Non
         for order in list(book.parked.values()):
             book.remove(order)
             book.add(order)
+            out.requeued(order)
         return
     for order in state.open_orders.select(instrument_id=listing.instrument.instrument_id):
         if order.time_in_force == TimeInForce.AT_THE_CLOSE:
             book.remove(order)
             book.park(order)
+            out.requeued(order, is_parked=True)
 
 
 def stop_call_timers(state: State, listing: Listing) -> None:

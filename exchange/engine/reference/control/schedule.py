@@ -87,7 +87,7 @@ def take_step(state: State, out: Emitter, listing: Listing) -> None:
     planned = listing.session.schedule.popleft()
     _set_timer(state, listing)
     if listing.phase == Phase.HALTED and planned.phase not in _ENDS:
-        lead_to(state, listing, planned.phase)
+        lead_to(state, out, listing, planned.phase)
     elif listing.phase != planned.phase and not refuse_step(listing, planned.phase).reason:
         phase = Phase(planned.phase)
         if listing.session.holds and phase not in _ENDS:

@@ -67,7 +67,10 @@ def reprice_pegs(state: State, out: Emitter, listing: Listing) -> bool:
         state.withdraw(order)
     for order, price in movers:
         if order.leaves_qty:
+            former = order.price
             _place(state, out, listing, order, price)
+            if order.price == former:
+                out.requeued(order)
     return bool(movers)
 
 

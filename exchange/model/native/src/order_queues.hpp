@@ -53,6 +53,7 @@ class OrderQueues {
         case EventKind::EXPIRED_: return as(Expired{});
         case EventKind::REPLACED_: return as(Replaced{});
         case EventKind::RESTATED_: return as(Restated{});
+        case EventKind::REQUEUED_: return as(Requeued{});
         case EventKind::TRIGGERED_: return as(Triggered{});
         case EventKind::TERMS_CHANGED_: return as(TermsChanged{});
         case EventKind::PHASE_CHANGED_: return as(PhaseChanged{});
@@ -114,6 +115,12 @@ class OrderQueues {
     bool stays = e.order.price == o->price && e.order.leaves_qty <= o->leaves &&
                  !(o->holds & QueuedOrder::kSuspended);
     stays ? reduce(*o, e.order) : enter(*o, e.order);
+  }
+  void on(const Requeued& e) {
+    QueuedOrder* o = find(e.instrument_id, e.order_id);
+    if (!o) return;
+    o->holds = e.is_parked ? o->holds | QueuedOrder::kParked : o->holds & ~QueuedOrder::kParked;
+    requeue(*o);
   }
   void on(const Triggered& e) {
     QueuedOrder* o = find(e.order);

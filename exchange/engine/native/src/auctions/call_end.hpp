@@ -60,7 +60,7 @@ inline void move_on(State& s, Emitter& out, Listing& l, int to, Why why) {
   bool executed = false;
   // AT_THE_CLOSE orders go on waiting.
   if (to == Phase::CONTINUOUS_ && l.session.halted_from == Phase::CLOSING_AUCTION_)
-    lead_to(s, l, to);
+    lead_to(s, out, l, to);
   if (uncross_is_due(l, to)) {
     Uncross found = found_at_end(s, l, to, why);
     if (found.price && !l.band().holds(found.price)) {

@@ -173,6 +173,7 @@ inline void undo_crossing(State& s, Emitter& out, Listing& l) {
     bool is_kept = is_prevented(earlier, later) && !is_prevented(later, earlier);
     Order* incoming = is_kept ? earlier : later;
     s.withdraw(incoming);
+    out.requeued(incoming);
     match(s, out, l, incoming);
     if (incoming->leaves_qty) s.rest(incoming);
   }

@@ -15,7 +15,7 @@ inline void stop_call_timers(State& s, Listing& l) {
 }
 
 // AT_THE_CLOSE orders are in the book during the closing call, else parked beside it.
-inline void park_or_gather(State& s, Listing& l, bool was_closing) {
+inline void park_or_gather(State& s, Emitter& out, Listing& l, bool was_closing) {
   bool is_closing = is_in_closing_call(l);
   if (is_closing == was_closing) return;
   if (!is_closing) {
@@ -23,6 +23,7 @@ inline void park_or_gather(State& s, Listing& l, bool was_closing) {
       if (o->time_in_force == TimeInForce::AT_THE_CLOSE_) {
         l.book.remove(o);
         l.book.park(o);
+        out.requeued(o, true);
       }
     return;
   }
@@ -31,13 +32,14 @@ inline void park_or_gather(State& s, Listing& l, bool was_closing) {
   for (Order* o : parked) {
     l.book.remove(o);
     l.book.add(o);
+    out.requeued(o);
   }
 }
 // Lets the reopening of a halted instrument lead to another phase.
-inline void lead_to(State& s, Listing& l, int phase) {
+inline void lead_to(State& s, Emitter& out, Listing& l, int phase) {
   bool was_closing = is_in_closing_call(l);
   l.session.halted_from = static_cast<uint8_t>(phase);
-  park_or_gather(s, l, was_closing);
+  park_or_gather(s, out, l, was_closing);
 }
 
 // The breaker's halt holds an instrument no longer.
@@ -66,14 +68,14 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
   l.phase = static_cast<uint8_t>(phase);
   s.stakes.mark_may_move(l);
   if (phase == Phase::CONTINUOUS_ || previous == Phase::CONTINUOUS_) begin_crossings(s, l);
-  park_or_gather(s, l, was_closing);
+  park_or_gather(s, out, l, was_closing);
   out.emit_last(PhaseChanged{l.id(), static_cast<uint8_t>(phase), static_cast<uint8_t>(previous),
                              why.first, why.second});
 }
 // R7.4: halts a closed instrument in the moment in which it would open into this phase.
 inline void hold_back(State& s, Emitter& out, Listing& l, int phase, std::string_view by) {
   move(s, out, l, Phase::HALTED_, {by, "halted while closed"});
-  lead_to(s, l, phase);
+  lead_to(s, out, l, phase);
 }
 
 }  // namespace lockstep

@@ -23,7 +23,7 @@ inline void take_step(State& s, Emitter& out, Listing& l) {
   l.session.schedule.pop_front();
   set_step_timer(s, l);
   if (l.phase == Phase::HALTED_ && !is_end(planned.phase))
-    lead_to(s, l, planned.phase);
+    lead_to(s, out, l, planned.phase);
   else if (l.phase == planned.phase || refuse_step(l, planned.phase))
     return;
   else if (l.session.holds && !is_end(planned.phase))

@@ -83,8 +83,12 @@ inline bool reprice_pegs(State& s, Emitter& out, Listing& l) {
     if (price != o->price) movers.push_back({o, price});
   }
   for (auto& mover : movers) s.withdraw(mover.first);
-  for (auto [o, price] : movers)
-    if (o->leaves_qty) place_peg(s, out, l, o, price);
+  for (auto [o, price] : movers) {
+    if (!o->leaves_qty) continue;
+    int64_t former = o->price;
+    place_peg(s, out, l, o, price);
+    if (o->price == former) out.requeued(o);
+  }
   return !movers.empty();
 }
 
