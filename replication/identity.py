@@ -19,6 +19,8 @@ ARBITER: Final = "arbiter"
 PROMOTED: Final = "promoted"
 """What a DR node says of itself that an operator promoted: it leads by a register of its own."""
 
+_RULES_MARK: Final = "+rules."
+
 SCHEMA_VERSION: Final = 2
 """Version of the messages; nodes of another one refuse each other by name."""
 
@@ -33,8 +35,8 @@ class Identity(msgspec.Struct, frozen=True):
         kind: DATA, DR or ARBITER.
         incarnation: of the data directory; never 0, never the same for a new directory.
         boot_id: of this start of the process; never 0.
-        software: version of the program, "major.minor.patch".
-        engine_version: of the rules by which entries become state; opaque here.
+        software: version of the program, "major.minor.patch", optionally `with_newest_rules`.
+        engine_version: of the rules by which entries become state now.
         began_generation: this very directory was promoted and began the generation; what was
             acknowledged in it is complete here, if anywhere.
     """
@@ -102,3 +104,17 @@ def cluster_hash(cluster_id: str) -> int:
 def compatible(mine: str, theirs: str) -> bool:
     """Whether two program versions may run in one cluster: the same major version."""
     return mine.split(".", 1)[0] == theirs.split(".", 1)[0]
+
+
+def with_newest_rules(software: str, newest: int) -> str:
+    """A program version that also names the newest rules version that the program can run.
+
+    It travels as build metadata because release 0.1.0 refuses a Hello with another field.
+    """
+    return f"{software}{_RULES_MARK}{newest}"
+
+
+def newest_rules(software: str, active: int) -> int:
+    """The newest rules version that a program can run; its `active` one if it does not say."""
+    stated = software.partition(_RULES_MARK)[2]
+    return int(stated) if stated.isdecimal() else active

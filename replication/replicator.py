@@ -207,6 +207,15 @@ class Replicator(GuardedReplica):
         """Begin a new generation on this DR node."""
         return self._asked(self._replica.promote_dr)
 
+    def announce_rules(self, version: int) -> None:
+        """See `Replica.announce_rules`."""
+        with self._lock:
+            self._replica.announce_rules(version)
+
+    def peer_rules(self) -> dict[str, int]:
+        """See `Replica.peer_rules`. Takes no lock, because the committer asks under its own."""
+        return self._replica.peer_rules()
+
     def snapshot_stored(self) -> None:
         """A new snapshot may be given away."""
         facts = self._snapshots.newest()

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from exchange.client import ClientError, parse_endpoints
 from exchange.client.messages import GetStatusResponse, NodeStatus, Register
+from exchange.model.rules_version import RULES_8
 
 if TYPE_CHECKING:
     from cli.framework.connection import Connection
@@ -140,6 +141,11 @@ class ClusterView(NamedTuple):
             told.healthy = False
             told.alarms.append(f"{teller} has no link to it")
         return told
+
+
+def rules_of(node: NodeStatus) -> tuple[int, int]:
+    """The active and the newest rules version of a node; release 0.1.0 reports neither."""
+    return node.rules_version or RULES_8, node.newest_rules_version or RULES_8
 
 
 def _copy(node: NodeStatus) -> NodeStatus:

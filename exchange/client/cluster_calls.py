@@ -13,6 +13,7 @@ import grpc
 
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.client.caller import Caller
+from exchange.client.commands import new_id
 from exchange.client.errors import Fault, OutcomeUnknownError, read_fault
 from exchange.client.retry import Attempts, is_ambiguous
 
@@ -128,6 +129,11 @@ class ClusterCalls(Caller):
             accept_loss=True, accepted_log_index=accepted_log_index, reason=reason
         )
         return await self._steer(self._cluster.PromoteDr, request, "promote dr")
+
+    async def upgrade_rules(self, *, request_id: str | None = None) -> pb.UpgradeRulesResponse:
+        """Activate the newest rules version; refused with NODE_TOO_OLD while a node lacks it."""
+        request = pb.UpgradeRulesRequest(request_id=request_id or new_id())
+        return (await self._command(self._cluster.UpgradeRules, request, request.request_id))[0]
 
     async def _steer(
         self,

@@ -50,6 +50,10 @@ class NodeStatus(NamedTuple):
     may_serve: bool = False
     connected: bool = True
     queued_bytes: int = 0
+    rules_version: int = 0
+    newest_rules_version: int = 0
+    memory_needed_bytes: int = 0
+    memory_limit_bytes: int = 0
 
 
 class EventRange(NamedTuple):

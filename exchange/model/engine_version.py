@@ -1,11 +1,9 @@
-"""The version of the rules by which entries of the log become events and state.
-
-Two builds that have the same one make the same of every log; a data directory notes the one that it
-was written under, and nodes that differ in it do not replicate. When to raise it: CONTRIBUTING.md.
-"""
+"""The oldest rules version whose logs this build replays; `rules_version.py` has the others."""
 
 from __future__ import annotations
 
 from typing import Final
 
-ENGINE_VERSION: Final = 8
+from exchange.model.rules_version import RULES_8
+
+ENGINE_VERSION: Final = RULES_8

@@ -35,6 +35,7 @@ class Applied(msgspec.Struct, frozen=True):
     draft: Draft
     batch: EventBatch
     events_digest: bytes
+    rules_version: int
 
 
 class Applier:
@@ -143,4 +144,4 @@ class Applier:
             self.timer_ns = timer_ns
             self.applied_index = draft.log_index
             self._undelivered_bytes += len(batch.raw)
-        return Applied(draft, batch, self._engine.events_digest())
+        return Applied(draft, batch, self._engine.events_digest(), self._engine.rules_version)

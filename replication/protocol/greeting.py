@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from replication.identity import DR, PROMOTED, SCHEMA_VERSION, compatible
+from replication.identity import DR, PROMOTED, SCHEMA_VERSION, compatible, newest_rules
 from replication.protocol.messages import Envelope, Hello
 from replication.protocol.node_state import NodeState
 
@@ -98,7 +98,8 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
             f"{peer} runs {hello.software}, this node {me.software}: different major versions do "
             "not replicate; upgrade the older node",
         )
-    if hello.engine_version != me.engine_version:
+    supported = min(newest_rules(one.software, one.engine_version) for one in (hello, me))
+    if max(hello.engine_version, me.engine_version) > supported:
         return Refusal(
             "ENGINE_VERSION",
             f"{peer} has the rules of engine version {hello.engine_version}, this node those of "

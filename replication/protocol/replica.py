@@ -11,7 +11,9 @@ Every input takes `now_ns`, a monotonic time, and returns the effects it causes,
 
 from __future__ import annotations
 
-from replication.identity import ClusterPlan, Identity
+import msgspec
+
+from replication.identity import ARBITER, ClusterPlan, Identity, newest_rules
 from replication.protocol import messages as m
 from replication.protocol.digest_watch import DIGEST_EVERY, DigestWatch
 from replication.protocol.effects import Effect, ReadChunk, ReadEntries, Role
@@ -290,6 +292,23 @@ class Replica:
         if self._roles.primary is not None:
             self._roles.primary.stream.snapshot = snapshot
         return self._effects()
+
+    def announce_rules(self, version: int) -> None:
+        """Greet with this rules version from now on, and refuse peers that cannot run it."""
+        self._state.me = msgspec.structs.replace(self._state.me, engine_version=version)
+
+    def peer_rules(self) -> dict[str, int]:
+        """Newest rules version of each unfenced peer that keeps the log; 0 = not connected."""
+        state = self._state
+        found = {}
+        for node in state.plan.nodes:
+            if node.kind != ARBITER and node.name not in {state.me.name, *state.register.fenced}:
+                link = state.links.get(node.name)
+                hello = link.hello if link else None
+                found[node.name] = (
+                    newest_rules(hello.software, hello.engine_version) if hello else 0
+                )
+        return found
 
     def release_prefix(self, before: int) -> int:
         """The shell wants to drop the entries below `before`; returns from where on it may not."""

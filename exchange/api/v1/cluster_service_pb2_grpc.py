@@ -100,6 +100,11 @@ class ClusterServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrResponse.FromString,
                 _registered_method=True)
+        self.UpgradeRules = channel.unary_unary(
+                '/exchange.api.v1.ClusterService/UpgradeRules',
+                request_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.FromString,
+                _registered_method=True)
 
 
 class ClusterServiceServicer:
@@ -198,6 +203,13 @@ class ClusterServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def UpgradeRules(self, request, context):
+        """Activates the newest rules version of the primary's build. Older builds cannot join afterwards.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ClusterServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -265,6 +277,11 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.PromoteDr,
                     request_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrResponse.SerializeToString,
+            ),
+            'UpgradeRules': grpc.unary_unary_rpc_method_handler(
+                    servicer.UpgradeRules,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -619,6 +636,33 @@ class ClusterService:
             '/exchange.api.v1.ClusterService/PromoteDr',
             exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_cluster__service__pb2.PromoteDrResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def UpgradeRules(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ClusterService/UpgradeRules',
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -61,6 +61,8 @@ class ClusterServiceStub:
     """
     PromoteDr: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.PromoteDrRequest, _cluster_service_pb2.PromoteDrResponse]
     """Makes the dr node the primary of a new generation. Asked of the dr node."""
+    UpgradeRules: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]
+    """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
 
 @_typing.type_check_only
 class ClusterServiceAsyncStub(ClusterServiceStub):
@@ -95,6 +97,8 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
     """
     PromoteDr: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.PromoteDrRequest, _cluster_service_pb2.PromoteDrResponse]  # type: ignore[assignment]
     """Makes the dr node the primary of a new generation. Asked of the dr node."""
+    UpgradeRules: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]  # type: ignore[assignment]
+    """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
 
 class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
     """State of the cluster. GetStatus needs no principal, the others need an operator."""
@@ -204,5 +208,13 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.PromoteDrResponse, _abc.Awaitable[_cluster_service_pb2.PromoteDrResponse]]:
         """Makes the dr node the primary of a new generation. Asked of the dr node."""
+
+    @_abc_1.abstractmethod
+    def UpgradeRules(
+        self,
+        request: _cluster_service_pb2.UpgradeRulesRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_cluster_service_pb2.UpgradeRulesResponse, _abc.Awaitable[_cluster_service_pb2.UpgradeRulesResponse]]:
+        """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -15,14 +15,15 @@ from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ports import NodeStatus, StatusCore
-from exchange.gateway.services.cluster_control import ClusterControlServicer, register_of
+from exchange.gateway.services.cluster_control import register_of
+from exchange.gateway.services.maintenance import MaintenanceServicer
 from exchange.gateway.translate.header import response_header
 
 RANGE_SEQS_MAX = 100_000
 PART_BYTES = 1 << 20
 
 
-class ClusterServicer(ClusterControlServicer):
+class ClusterServicer(MaintenanceServicer):
     """Answers ClusterService.
 
     Args:
@@ -153,6 +154,10 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         may_serve=status.may_serve,
         connected=status.connected,
         queued_bytes=status.queued_bytes,
+        rules_version=status.rules_version,
+        newest_rules_version=status.newest_rules_version,
+        memory_needed_bytes=status.memory_needed_bytes,
+        memory_limit_bytes=status.memory_limit_bytes,
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
     return node

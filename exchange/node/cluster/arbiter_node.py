@@ -16,6 +16,7 @@ from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
 from exchange.gateway.ports import NodeStatus
 from exchange.gateway.server import GatewayServer
+from exchange.model.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
@@ -173,6 +174,7 @@ class ArbiterNode:
             disk_free_bytes=free_bytes(self._path),
             alarms=alarms,
             version=__version__,
+            newest_rules_version=NEWEST_RULES,
             engine="",
             codec="",
             durability="sync",

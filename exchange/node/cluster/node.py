@@ -25,6 +25,7 @@ from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.model.codec import decode_entry_head
 from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.rules_version import NEWEST_RULES
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import link_settings, raft_register
 from exchange.node.cluster.membership_recorder import MembershipRecorder
@@ -41,7 +42,7 @@ from exchange.node.process.fail_stop import fail_stop
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
 from replication.hooks import Hooks, ReplicationHalt
-from replication.identity import DATA, ClusterPlan, Identity, PeerPlan
+from replication.identity import DATA, ClusterPlan, Identity, PeerPlan, with_newest_rules
 from replication.links.port import LinkError, Links
 from replication.links.tls import TlsEndpoint
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
@@ -163,6 +164,8 @@ class ClusterNode:
                     describe=status.rows,
                     snapshot_stored=replicator.snapshot_stored,
                     on_fault=self._on_fault,
+                    announce_rules=replicator.announce_rules,
+                    peer_rules=replicator.peer_rules,
                 ),
             )
             await self._host.open(until_leading=False)
@@ -226,7 +229,7 @@ class ClusterNode:
             kind=DATA if facts.is_promoted else cluster.kind,
             incarnation=facts.incarnation,
             boot_id=secrets.randbits(62) | 1,
-            software=__version__,
+            software=with_newest_rules(__version__, NEWEST_RULES),
             engine_version=ENGINE_VERSION,
             began_generation=facts.began_generation,
         )

@@ -13,6 +13,7 @@ from typing import Final
 
 from exchange.config.node_config import NodeConfig
 from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.rules_version import NEWEST_RULES
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError
 from storage.marker import read_marker
@@ -22,7 +23,7 @@ log = logging.getLogger("lockstep.node")
 ENGINE_VERSION_KEY: Final = "engine_version"
 """Fact of the directory: the number in decimal."""
 
-_OWN: Final = str(ENGINE_VERSION).encode()
+_SUPPORTED: Final = {b"%d" % version for version in range(ENGINE_VERSION, NEWEST_RULES + 1)}
 
 
 def open_data(config: NodeConfig) -> DataDirectory:
@@ -54,12 +55,13 @@ def open_data(config: NodeConfig) -> DataDirectory:
 
 def has_own_rules(data: DataDirectory) -> bool:
     """Whether the log of a directory goes on under the rules of this build."""
-    return data.meta.get(ENGINE_VERSION_KEY) == _OWN
+    return data.meta.get(ENGINE_VERSION_KEY) in _SUPPORTED
 
 
-def note_own_rules(data: DataDirectory) -> None:
-    """From now on it does; durable on return."""
-    data.meta.put_many({ENGINE_VERSION_KEY: _OWN})
+def note_own_rules(data: DataDirectory, version: int = ENGINE_VERSION) -> None:
+    """Record the rules version that a build needs to open the directory; durable on return."""
+    if data.meta.get(ENGINE_VERSION_KEY) != b"%d" % version:
+        data.meta.put_many({ENGINE_VERSION_KEY: b"%d" % version})
 
 
 # Noted before the first entry; an empty log has no meaning yet.
@@ -72,7 +74,7 @@ def _take_rules(data: DataDirectory) -> None:
         raise ForeignDataError(
             data.path,
             f"its log was written under the rules of {was}, this program has those of engine "
-            f"version {ENGINE_VERSION}, which would make another state of it",
+            f"version {ENGINE_VERSION} to {NEWEST_RULES}, which would make another state of it",
             f"`exctl journal upgrade --data {data.path}` lets the market go on, if the last thing "
             "it did was a snapshot. Else go on with the program that wrote it, or begin with an "
             "empty directory (--data).",

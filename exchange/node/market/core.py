@@ -36,7 +36,8 @@ from exchange.model.command import LOWERS_RISK, EpochStarted
 from exchange.model.event import TradingDayChanged
 from exchange.model.event_scan import kinds_of
 from exchange.model.risk_event import EmergencyClosed
-from exchange.model.rules_version import NEWEST_RULES, ActivateRules
+from exchange.model.rules_version import ActivateRules
+from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.node.market.leadership import Leadership
@@ -86,6 +87,7 @@ class Parts(NamedTuple):
     bounds: Bounds
     alarms: Alarms
     member_rate: int = 0
+    rules: ActiveRules | None = None
 
 
 class MarketCore:
@@ -131,6 +133,7 @@ class MarketCore:
             on_fault=on_fault,
         )
         self.alarms = parts.alarms
+        self.rules = parts.rules or ActiveRules(parts.engine.rules_version)
         self._feeds = Projections(parts.engine, parts.history)
         self.directory = self._feeds.directory
         self._ledger = Ledger()
@@ -263,6 +266,8 @@ class MarketCore:
             NotServing: the node is stopping, or does not hear from the others.
         """
         self.leadership.refuse_commands()
+        if not owner:  # members send no kind that depends on the version
+            self.rules.admit(body)
         if self.alarms.text_of(DISK) and not _lowers_risk(body):
             raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
         # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
@@ -338,13 +343,14 @@ class MarketCore:
     def _first_of_epoch(self, epoch: int) -> Submission:
         records = [encode_command(EpochStarted(epoch=epoch, node=self.node_name))]
         if self._log.last_index == 0:
-            records.append(encode_command(ActivateRules(NEWEST_RULES, "", "")))
+            records.append(encode_command(ActivateRules(self.rules.for_new_market(), "", "")))
         return Submission(
             b"".join(records), len(records), lambda _: self.leadership.opened(epoch), nothing
         )
 
     def _deliver(self, applied: Applied) -> None:
         try:
+            self.rules.follow(applied.rules_version)
             self.directory.on_batch(applied.batch)
             self._sessions.on_batch(applied.batch)
             self.applied_index = applied.batch.head.log_index

@@ -15,7 +15,7 @@ import logging
 import math
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -24,13 +24,16 @@ from exchange import __version__
 from exchange.config.address import join_address, parse_address
 from exchange.config.node_config import NodeConfig, RetentionConfig
 from exchange.engine.capture import SnapshotBytes
-from exchange.engine.port import digest_of
+from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
 from exchange.feeds.history import History
 from exchange.gateway.access.credentials import Credentials
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ports import NodeStatus, SnapshotResult
 from exchange.gateway.server import GatewayServer
+from exchange.model.rules_version import NEWEST_RULES, RULES_8
+from exchange.node.data.open_data import note_own_rules
+from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.engine_recovery import known_committed, recover_engine
@@ -67,6 +70,7 @@ class Surroundings(NamedTuple):
         describe: the status list of all nodes, from this node's own row.
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
+        announce_rules, peer_rules: as `ActiveRules` takes them.
     """
 
     cluster: ClusterControl | None
@@ -74,6 +78,8 @@ class Surroundings(NamedTuple):
     describe: Callable[[NodeStatus], list[NodeStatus]]
     snapshot_stored: Callable[[], None]
     on_fault: Callable[[BaseException], None]
+    announce_rules: Callable[[int], None] = lambda _: None
+    peer_rules: Callable[[], Mapping[str, int]] = dict
 
 
 class MarketHost:
@@ -157,6 +163,7 @@ class MarketHost:
                 bounds,
                 self.alarms,
                 self.config.member_rate(),
+                self._active_rules(engine),
             ),
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,
@@ -220,6 +227,16 @@ class MarketHost:
             await self._core.stop()
             self._core = None
 
+    def _active_rules(self, engine: Engine) -> ActiveRules:
+        data, around = self._data, self._around
+        version = engine.rules_version if engine.applied_index else RULES_8
+        # Entries that are not applied yet may hold an activation.
+        if version == NEWEST_RULES or engine.applied_index == data.journal.last_index:
+            note_own_rules(data, version)
+        around.announce_rules(version)
+        record = partial(note_own_rules, data)
+        return ActiveRules(version, record, around.announce_rules, around.peer_rules)
+
     # Snapshot thread.
     def _store_snapshot(
         self, log_index: int, next_seq: int, payload: SnapshotBytes
@@ -259,6 +276,8 @@ class MarketHost:
             disk_free_bytes=self._data.free_bytes(),
             alarms=self.alarms.texts,
             version=__version__,
+            rules_version=core.rules.version,
+            newest_rules_version=NEWEST_RULES,
             engine=core.engine_name,
             codec=self._server.codec_name if self._server else "",
             durability="sync",

@@ -235,7 +235,7 @@ async def test_whoever_asks_while_a_snapshot_is_taken_gets_the_same() -> None:
 
 
 async def test_a_snapshot_is_taken_by_itself_after_so_many_commands() -> None:
-    async with Rig(every=10) as rig:
+    async with Rig(every=11) as rig:
         await rig.stock()
         await trade(rig, 2)
         assert rig.snapshots == []

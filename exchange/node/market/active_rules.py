@@ -1,0 +1,74 @@
+"""The rules version that a node's market runs, and the checks before it changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from exchange.errors import ClientFault
+from exchange.model.codec import command_kinds
+from exchange.model.command import CommandKind
+from exchange.model.rules_version import NEWEST_RULES, rules_needed
+
+
+class ActiveRules:
+    """Follows the engine's rules version and keeps commands out of the log that would split it.
+
+    Args:
+        version: of the recovered engine.
+        record: stores a version in the data directory, so that older builds refuse it.
+        announce: reports the active version to the other nodes.
+        peers: newest version of each node that may apply the log; 0 = it is not connected.
+    """
+
+    def __init__(
+        self,
+        version: int,
+        record: Callable[[int], None] = lambda _: None,
+        announce: Callable[[int], None] = lambda _: None,
+        peers: Callable[[], Mapping[str, int]] = dict,
+    ) -> None:
+        self.version = version
+        self._record = record
+        self._announce = announce
+        self._peers = peers
+
+    def for_new_market(self) -> int:
+        """The newest version that this node and every connected peer can run. Any thread."""
+        return min([NEWEST_RULES, *filter(None, self._peers().values())])
+
+    def follow(self, version: int) -> None:
+        """Take note of the engine's version after an entry."""
+        if version != self.version:
+            self.version = version
+            self._record(version)
+            self._announce(version)
+
+    def admit(self, body: bytes) -> None:
+        """Raise ClientFault for commands that the active version, or a peer, cannot apply."""
+        if self.version == NEWEST_RULES:
+            return
+        kinds = command_kinds(body)
+        for kind in kinds:
+            if rules_needed(kind) > self.version:
+                raise ClientFault(
+                    "RULES_VERSION_TOO_OLD",
+                    f"{CommandKind(kind).name} needs rules version {rules_needed(kind)} and this "
+                    f"market runs version {self.version}: run `exctl cluster upgrade`",
+                )
+        if CommandKind.ACTIVATE_RULES in kinds:
+            self._refuse_old_peers()
+            # Before the log has the entry, which an older build would skip.
+            self._record(NEWEST_RULES)
+
+    def _refuse_old_peers(self) -> None:
+        problems = [
+            f"{name} supports only version {newest}" if newest else f"{name} is not connected"
+            for name, newest in self._peers().items()
+            if newest < NEWEST_RULES
+        ]
+        if problems:
+            raise ClientFault(
+                "NODE_TOO_OLD",
+                f"cannot activate rules version {NEWEST_RULES}: {', '.join(problems)}. "
+                "Start every node with the new build first",
+            )
