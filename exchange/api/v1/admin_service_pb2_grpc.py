@@ -290,7 +290,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetSchedule(self, request, context):
-        """Replaces what is to come of the schedule (RULEBOOK R2).
+        """Replaces the future steps of the schedule (RULEBOOK R2).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

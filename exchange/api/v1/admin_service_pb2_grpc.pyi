@@ -3,9 +3,9 @@
 isort:skip_file
 Administration of the market by operators.
 
-Every request that changes something carries a request_id (idempotency key): a repeat with the
+Every request that changes something carries a request_id (idempotency key): a retry with the
 same content gives the original outcome with poss_dup and changes nothing; with other content it
-is refused. A refusal is a gRPC status with ErrorInfo.reason = the RejectReason name (SPEC.md).
+is refused. A refusal is a gRPC status with ErrorInfo.reason = the RejectReason name (docs/api.md).
 """
 
 from collections import abc as _abc
@@ -77,7 +77,7 @@ class AdminServiceStub:
     SetTradingRules: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetTradingRulesRequest, _admin_service_pb2.SetTradingRulesResponse]
     """Changes the named trading rules of an instrument (RULEBOOK R6, R7)."""
     SetSchedule: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetScheduleRequest, _admin_service_pb2.SetScheduleResponse]
-    """Replaces what is to come of the schedule (RULEBOOK R2)."""
+    """Replaces the future steps of the schedule (RULEBOOK R2)."""
     SetDayEnds: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetDayEndsRequest, _admin_service_pb2.SetDayEndsResponse]
     """Replaces the times at which the trading day ends by itself."""
     SetIndex: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetIndexRequest, _admin_service_pb2.SetIndexResponse]
@@ -129,7 +129,7 @@ class AdminServiceAsyncStub(AdminServiceStub):
     SetTradingRules: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetTradingRulesRequest, _admin_service_pb2.SetTradingRulesResponse]  # type: ignore[assignment]
     """Changes the named trading rules of an instrument (RULEBOOK R6, R7)."""
     SetSchedule: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetScheduleRequest, _admin_service_pb2.SetScheduleResponse]  # type: ignore[assignment]
-    """Replaces what is to come of the schedule (RULEBOOK R2)."""
+    """Replaces the future steps of the schedule (RULEBOOK R2)."""
     SetDayEnds: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetDayEndsRequest, _admin_service_pb2.SetDayEndsResponse]  # type: ignore[assignment]
     """Replaces the times at which the trading day ends by itself."""
     SetIndex: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetIndexRequest, _admin_service_pb2.SetIndexResponse]  # type: ignore[assignment]
@@ -298,7 +298,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.SetScheduleRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.SetScheduleResponse, _abc.Awaitable[_admin_service_pb2.SetScheduleResponse]]:
-        """Replaces what is to come of the schedule (RULEBOOK R2)."""
+        """Replaces the future steps of the schedule (RULEBOOK R2)."""
 
     @_abc_1.abstractmethod
     def SetDayEnds(

@@ -112,7 +112,7 @@ class ClusterServiceServicer:
     """
 
     def GetStatus(self, request, context):
-        """Tells the state of this node and of those it knows.
+        """Returns the state of this node and of those it knows.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -182,7 +182,7 @@ class ClusterServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDrStatus(self, request, context):
-        """Tells how far the dr node is, and what its promotion would lose.
+        """Returns how far the dr node is, and what its promotion would lose.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -34,7 +34,7 @@ class ClusterServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> ClusterServiceAsyncStub: ...
     GetStatus: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetStatusRequest, _cluster_service_pb2.GetStatusResponse]
-    """Tells the state of this node and of those it knows."""
+    """Returns the state of this node and of those it knows."""
     GetDigest: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDigestRequest, _cluster_service_pb2.GetDigestResponse]
     """Computes the digests after the newest applied entry."""
     CreateSnapshot: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.CreateSnapshotRequest, _cluster_service_pb2.CreateSnapshotResponse]
@@ -54,7 +54,7 @@ class ClusterServiceStub:
     SetOnSingleCopy: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.SetOnSingleCopyRequest, _cluster_service_pb2.SetOnSingleCopyResponse]
     """Says what happens when one copy of the log is left."""
     GetDrStatus: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDrStatusRequest, _cluster_service_pb2.GetDrStatusResponse]
-    """Tells how far the dr node is, and what its promotion would lose."""
+    """Returns how far the dr node is, and what its promotion would lose."""
     TestDr: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.TestDrRequest, _cluster_service_pb2.TestDrResponse]
     """Checks whether the dr node is ready as a spare, and whether it would be promoted now. Changes
     nothing.
@@ -70,7 +70,7 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetStatus: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetStatusRequest, _cluster_service_pb2.GetStatusResponse]  # type: ignore[assignment]
-    """Tells the state of this node and of those it knows."""
+    """Returns the state of this node and of those it knows."""
     GetDigest: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDigestRequest, _cluster_service_pb2.GetDigestResponse]  # type: ignore[assignment]
     """Computes the digests after the newest applied entry."""
     CreateSnapshot: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.CreateSnapshotRequest, _cluster_service_pb2.CreateSnapshotResponse]  # type: ignore[assignment]
@@ -90,7 +90,7 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
     SetOnSingleCopy: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.SetOnSingleCopyRequest, _cluster_service_pb2.SetOnSingleCopyResponse]  # type: ignore[assignment]
     """Says what happens when one copy of the log is left."""
     GetDrStatus: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDrStatusRequest, _cluster_service_pb2.GetDrStatusResponse]  # type: ignore[assignment]
-    """Tells how far the dr node is, and what its promotion would lose."""
+    """Returns how far the dr node is, and what its promotion would lose."""
     TestDr: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.TestDrRequest, _cluster_service_pb2.TestDrResponse]  # type: ignore[assignment]
     """Checks whether the dr node is ready as a spare, and whether it would be promoted now. Changes
     nothing.
@@ -109,7 +109,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.GetStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.GetStatusResponse, _abc.Awaitable[_cluster_service_pb2.GetStatusResponse]]:
-        """Tells the state of this node and of those it knows."""
+        """Returns the state of this node and of those it knows."""
 
     @_abc_1.abstractmethod
     def GetDigest(
@@ -189,7 +189,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.GetDrStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.GetDrStatusResponse, _abc.Awaitable[_cluster_service_pb2.GetDrStatusResponse]]:
-        """Tells how far the dr node is, and what its promotion would lose."""
+        """Returns how far the dr node is, and what its promotion would lose."""
 
     @_abc_1.abstractmethod
     def TestDr(

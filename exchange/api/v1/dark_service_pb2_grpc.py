@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class DarkServiceStub:
-    """SetDarkRules needs an operator, the others nobody.
+    """SetDarkRules needs an operator, the others are public.
     """
 
     def __init__(self, channel):
@@ -53,7 +53,7 @@ class DarkServiceStub:
 
 
 class DarkServiceServicer:
-    """SetDarkRules needs an operator, the others nobody.
+    """SetDarkRules needs an operator, the others are public.
     """
 
     def SetDarkRules(self, request, context):
@@ -64,14 +64,14 @@ class DarkServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDarkBook(self, request, context):
-        """Tells rules, the next crossing session and the indications that stand.
+        """Returns rules, the next crossing session and the indications now active.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SubscribeIndications(self, request, context):
-        """Streams indications and crossing sessions: first those indications that stand, then news.
+        """Streams indications and crossing sessions: first those indications now active, then news.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -104,7 +104,7 @@ def add_DarkServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class DarkService:
-    """SetDarkRules needs an operator, the others nobody.
+    """SetDarkRules needs an operator, the others are public.
     """
 
     @staticmethod

@@ -31,7 +31,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class DarkServiceStub:
-    """SetDarkRules needs an operator, the others nobody."""
+    """SetDarkRules needs an operator, the others are public."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -40,24 +40,24 @@ class DarkServiceStub:
     SetDarkRules: _grpc.UnaryUnaryMultiCallable[_dark_service_pb2.SetDarkRulesRequest, _dark_service_pb2.SetDarkRulesResponse]
     """Replaces the rules of a dark book; closing it cancels what rests in it."""
     GetDarkBook: _grpc.UnaryUnaryMultiCallable[_dark_service_pb2.GetDarkBookRequest, _dark_service_pb2.GetDarkBookResponse]
-    """Tells rules, the next crossing session and the indications that stand."""
+    """Returns rules, the next crossing session and the indications now active."""
     SubscribeIndications: _grpc.UnaryStreamMultiCallable[_dark_service_pb2.SubscribeIndicationsRequest, _dark_service_pb2.SubscribeIndicationsResponse]
-    """Streams indications and crossing sessions: first those indications that stand, then news."""
+    """Streams indications and crossing sessions: first those indications now active, then news."""
 
 @_typing.type_check_only
 class DarkServiceAsyncStub(DarkServiceStub):
-    """SetDarkRules needs an operator, the others nobody."""
+    """SetDarkRules needs an operator, the others are public."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetDarkRules: _aio.UnaryUnaryMultiCallable[_dark_service_pb2.SetDarkRulesRequest, _dark_service_pb2.SetDarkRulesResponse]  # type: ignore[assignment]
     """Replaces the rules of a dark book; closing it cancels what rests in it."""
     GetDarkBook: _aio.UnaryUnaryMultiCallable[_dark_service_pb2.GetDarkBookRequest, _dark_service_pb2.GetDarkBookResponse]  # type: ignore[assignment]
-    """Tells rules, the next crossing session and the indications that stand."""
+    """Returns rules, the next crossing session and the indications now active."""
     SubscribeIndications: _aio.UnaryStreamMultiCallable[_dark_service_pb2.SubscribeIndicationsRequest, _dark_service_pb2.SubscribeIndicationsResponse]  # type: ignore[assignment]
-    """Streams indications and crossing sessions: first those indications that stand, then news."""
+    """Streams indications and crossing sessions: first those indications now active, then news."""
 
 class DarkServiceServicer(metaclass=_abc_1.ABCMeta):
-    """SetDarkRules needs an operator, the others nobody."""
+    """SetDarkRules needs an operator, the others are public."""
 
     @_abc_1.abstractmethod
     def SetDarkRules(
@@ -73,7 +73,7 @@ class DarkServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _dark_service_pb2.GetDarkBookRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_dark_service_pb2.GetDarkBookResponse, _abc.Awaitable[_dark_service_pb2.GetDarkBookResponse]]:
-        """Tells rules, the next crossing session and the indications that stand."""
+        """Returns rules, the next crossing session and the indications now active."""
 
     @_abc_1.abstractmethod
     def SubscribeIndications(
@@ -81,6 +81,6 @@ class DarkServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _dark_service_pb2.SubscribeIndicationsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_dark_service_pb2.SubscribeIndicationsResponse], _abc.AsyncIterator[_dark_service_pb2.SubscribeIndicationsResponse]]:
-        """Streams indications and crossing sessions: first those indications that stand, then news."""
+        """Streams indications and crossing sessions: first those indications now active, then news."""
 
 def add_DarkServiceServicer_to_server(servicer: DarkServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

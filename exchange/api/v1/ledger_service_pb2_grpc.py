@@ -27,7 +27,7 @@ if _version_not_supported:
 
 class LedgerServiceStub:
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     def __init__(self, channel):
@@ -50,18 +50,18 @@ class LedgerServiceStub:
 
 class LedgerServiceServicer:
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     def ListLedgerEntries(self, request, context):
-        """Lists what moved an account, newest first. A member reads its own accounts.
+        """Lists an account's ledger entries, newest first. A member reads its own accounts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetLedgerBalances(self, request, context):
-        """Tells balances: of a member, of one account, or for an operator of all, the house's too.
+        """Returns balances: of a member, of one account, or for an operator of all, the house's too.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -90,7 +90,7 @@ def add_LedgerServiceServicer_to_server(servicer, server):
  # This class is part of an EXPERIMENTAL API.
 class LedgerService:
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     @staticmethod

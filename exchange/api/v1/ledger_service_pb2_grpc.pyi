@@ -28,7 +28,7 @@ GRPC_VERSION: str
 
 class LedgerServiceStub:
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     @_typing.overload
@@ -36,25 +36,25 @@ class LedgerServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> LedgerServiceAsyncStub: ...
     ListLedgerEntries: _grpc.UnaryUnaryMultiCallable[_ledger_service_pb2.ListLedgerEntriesRequest, _ledger_service_pb2.ListLedgerEntriesResponse]
-    """Lists what moved an account, newest first. A member reads its own accounts."""
+    """Lists an account's ledger entries, newest first. A member reads its own accounts."""
     GetLedgerBalances: _grpc.UnaryUnaryMultiCallable[_ledger_service_pb2.GetLedgerBalancesRequest, _ledger_service_pb2.GetLedgerBalancesResponse]
-    """Tells balances: of a member, of one account, or for an operator of all, the house's too."""
+    """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
 
 @_typing.type_check_only
 class LedgerServiceAsyncStub(LedgerServiceStub):
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     ListLedgerEntries: _aio.UnaryUnaryMultiCallable[_ledger_service_pb2.ListLedgerEntriesRequest, _ledger_service_pb2.ListLedgerEntriesResponse]  # type: ignore[assignment]
-    """Lists what moved an account, newest first. A member reads its own accounts."""
+    """Lists an account's ledger entries, newest first. A member reads its own accounts."""
     GetLedgerBalances: _aio.UnaryUnaryMultiCallable[_ledger_service_pb2.GetLedgerBalancesRequest, _ledger_service_pb2.GetLedgerBalancesResponse]  # type: ignore[assignment]
-    """Tells balances: of a member, of one account, or for an operator of all, the house's too."""
+    """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
 
 class LedgerServiceServicer(metaclass=_abc_1.ABCMeta):
     """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is what the events told up to the header's log index.
+    it shows is the effect of events up to the header's log index.
     """
 
     @_abc_1.abstractmethod
@@ -63,7 +63,7 @@ class LedgerServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _ledger_service_pb2.ListLedgerEntriesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_ledger_service_pb2.ListLedgerEntriesResponse, _abc.Awaitable[_ledger_service_pb2.ListLedgerEntriesResponse]]:
-        """Lists what moved an account, newest first. A member reads its own accounts."""
+        """Lists an account's ledger entries, newest first. A member reads its own accounts."""
 
     @_abc_1.abstractmethod
     def GetLedgerBalances(
@@ -71,6 +71,6 @@ class LedgerServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _ledger_service_pb2.GetLedgerBalancesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_ledger_service_pb2.GetLedgerBalancesResponse, _abc.Awaitable[_ledger_service_pb2.GetLedgerBalancesResponse]]:
-        """Tells balances: of a member, of one account, or for an operator of all, the house's too."""
+        """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
 
 def add_LedgerServiceServicer_to_server(servicer: LedgerServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -74,7 +74,7 @@ class MarketDataServiceServicer:
     """
 
     def GetOrderBook(self, request, context):
-        """Tells the displayed book.
+        """Returns the displayed book.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -102,7 +102,7 @@ class MarketDataServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetTradingStatus(self, request, context):
-        """Tells how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f).
+        """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

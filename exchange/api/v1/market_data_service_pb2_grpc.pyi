@@ -36,7 +36,7 @@ class MarketDataServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> MarketDataServiceAsyncStub: ...
     GetOrderBook: _grpc.UnaryUnaryMultiCallable[_market_data_service_pb2.GetOrderBookRequest, _market_data_service_pb2.GetOrderBookResponse]
-    """Tells the displayed book."""
+    """Returns the displayed book."""
     SubscribeOrderBook: _grpc.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeOrderBookRequest, _market_data_service_pb2.SubscribeOrderBookResponse]
     """Streams the displayed book: a snapshot, then changed levels."""
     SubscribeTrades: _grpc.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradesRequest, _market_data_service_pb2.SubscribeTradesResponse]
@@ -44,7 +44,7 @@ class MarketDataServiceStub:
     ListTrades: _grpc.UnaryUnaryMultiCallable[_market_data_service_pb2.ListTradesRequest, _market_data_service_pb2.ListTradesResponse]
     """Lists trades, newest first."""
     GetTradingStatus: _grpc.UnaryUnaryMultiCallable[_market_data_service_pb2.GetTradingStatusRequest, _market_data_service_pb2.GetTradingStatusResponse]
-    """Tells how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+    """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
     SubscribeTradingStatus: _grpc.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradingStatusRequest, _market_data_service_pb2.SubscribeTradingStatusResponse]
     """Streams it: a snapshot, then what changed, with notices of what happened."""
 
@@ -56,7 +56,7 @@ class MarketDataServiceAsyncStub(MarketDataServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetOrderBook: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.GetOrderBookRequest, _market_data_service_pb2.GetOrderBookResponse]  # type: ignore[assignment]
-    """Tells the displayed book."""
+    """Returns the displayed book."""
     SubscribeOrderBook: _aio.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeOrderBookRequest, _market_data_service_pb2.SubscribeOrderBookResponse]  # type: ignore[assignment]
     """Streams the displayed book: a snapshot, then changed levels."""
     SubscribeTrades: _aio.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradesRequest, _market_data_service_pb2.SubscribeTradesResponse]  # type: ignore[assignment]
@@ -64,7 +64,7 @@ class MarketDataServiceAsyncStub(MarketDataServiceStub):
     ListTrades: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.ListTradesRequest, _market_data_service_pb2.ListTradesResponse]  # type: ignore[assignment]
     """Lists trades, newest first."""
     GetTradingStatus: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.GetTradingStatusRequest, _market_data_service_pb2.GetTradingStatusResponse]  # type: ignore[assignment]
-    """Tells how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+    """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
     SubscribeTradingStatus: _aio.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradingStatusRequest, _market_data_service_pb2.SubscribeTradingStatusResponse]  # type: ignore[assignment]
     """Streams it: a snapshot, then what changed, with notices of what happened."""
 
@@ -79,7 +79,7 @@ class MarketDataServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _market_data_service_pb2.GetOrderBookRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_market_data_service_pb2.GetOrderBookResponse, _abc.Awaitable[_market_data_service_pb2.GetOrderBookResponse]]:
-        """Tells the displayed book."""
+        """Returns the displayed book."""
 
     @_abc_1.abstractmethod
     def SubscribeOrderBook(
@@ -111,7 +111,7 @@ class MarketDataServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _market_data_service_pb2.GetTradingStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_market_data_service_pb2.GetTradingStatusResponse, _abc.Awaitable[_market_data_service_pb2.GetTradingStatusResponse]]:
-        """Tells how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+        """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
 
     @_abc_1.abstractmethod
     def SubscribeTradingStatus(

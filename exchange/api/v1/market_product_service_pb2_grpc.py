@@ -182,7 +182,7 @@ class MarketProductServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetQueuePosition(self, request, context):
-        """Where one of the caller's displayed orders stands in its queue.
+        """Where one of the caller's displayed orders is in its queue.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

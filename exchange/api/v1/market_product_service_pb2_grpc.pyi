@@ -54,7 +54,7 @@ class MarketProductServiceStub:
     SubscribeBookOrders: _grpc.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeBookOrdersRequest, _market_product_service_pb2.SubscribeBookOrdersResponse]
     """The level 3 book, then every change; never conflated."""
     GetQueuePosition: _grpc.UnaryUnaryMultiCallable[_market_product_service_pb2.GetQueuePositionRequest, _market_product_service_pb2.GetQueuePositionResponse]
-    """Where one of the caller's displayed orders stands in its queue."""
+    """Where one of the caller's displayed orders is in its queue."""
     GetIndices: _grpc.UnaryUnaryMultiCallable[_market_product_service_pb2.GetIndicesRequest, _market_product_service_pb2.GetIndicesResponse]
     """Index values and definitions."""
     SubscribeIndices: _grpc.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeIndicesRequest, _market_product_service_pb2.SubscribeIndicesResponse]
@@ -92,7 +92,7 @@ class MarketProductServiceAsyncStub(MarketProductServiceStub):
     SubscribeBookOrders: _aio.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeBookOrdersRequest, _market_product_service_pb2.SubscribeBookOrdersResponse]  # type: ignore[assignment]
     """The level 3 book, then every change; never conflated."""
     GetQueuePosition: _aio.UnaryUnaryMultiCallable[_market_product_service_pb2.GetQueuePositionRequest, _market_product_service_pb2.GetQueuePositionResponse]  # type: ignore[assignment]
-    """Where one of the caller's displayed orders stands in its queue."""
+    """Where one of the caller's displayed orders is in its queue."""
     GetIndices: _aio.UnaryUnaryMultiCallable[_market_product_service_pb2.GetIndicesRequest, _market_product_service_pb2.GetIndicesResponse]  # type: ignore[assignment]
     """Index values and definitions."""
     SubscribeIndices: _aio.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeIndicesRequest, _market_product_service_pb2.SubscribeIndicesResponse]  # type: ignore[assignment]
@@ -187,7 +187,7 @@ class MarketProductServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _market_product_service_pb2.GetQueuePositionRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_market_product_service_pb2.GetQueuePositionResponse, _abc.Awaitable[_market_product_service_pb2.GetQueuePositionResponse]]:
-        """Where one of the caller's displayed orders stands in its queue."""
+        """Where one of the caller's displayed orders is in its queue."""
 
     @_abc_1.abstractmethod
     def GetIndices(

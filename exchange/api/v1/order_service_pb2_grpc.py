@@ -30,7 +30,7 @@ class OrderServiceStub:
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     def __init__(self, channel):
@@ -91,7 +91,7 @@ class OrderServiceServicer:
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     def SubmitOrder(self, request, context):
@@ -123,7 +123,7 @@ class OrderServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetOrder(self, request, context):
-        """Tells an order of this trading day, by order_id or by any cl_ord_id used for it.
+        """Returns an order of this trading day, by order_id or by any cl_ord_id used for it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -218,7 +218,7 @@ class OrderService:
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     @staticmethod

@@ -31,7 +31,7 @@ class OrderServiceStub:
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     @_typing.overload
@@ -47,7 +47,7 @@ class OrderServiceStub:
     MassCancelOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]
     """Cancels all own open orders that pass the filters."""
     GetOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.GetOrderRequest, _order_service_pb2.GetOrderResponse]
-    """Tells an order of this trading day, by order_id or by any cl_ord_id used for it."""
+    """Returns an order of this trading day, by order_id or by any cl_ord_id used for it."""
     ListOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.ListOrdersRequest, _order_service_pb2.ListOrdersResponse]
     """Lists own orders of this trading day by order_id."""
     GetPositions: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.GetPositionsRequest, _order_service_pb2.GetPositionsResponse]
@@ -63,7 +63,7 @@ class OrderServiceAsyncStub(OrderServiceStub):
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -76,7 +76,7 @@ class OrderServiceAsyncStub(OrderServiceStub):
     MassCancelOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]  # type: ignore[assignment]
     """Cancels all own open orders that pass the filters."""
     GetOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.GetOrderRequest, _order_service_pb2.GetOrderResponse]  # type: ignore[assignment]
-    """Tells an order of this trading day, by order_id or by any cl_ord_id used for it."""
+    """Returns an order of this trading day, by order_id or by any cl_ord_id used for it."""
     ListOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.ListOrdersRequest, _order_service_pb2.ListOrdersResponse]  # type: ignore[assignment]
     """Lists own orders of this trading day by order_id."""
     GetPositions: _aio.UnaryUnaryMultiCallable[_order_service_pb2.GetPositionsRequest, _order_service_pb2.GetPositionsResponse]  # type: ignore[assignment]
@@ -91,7 +91,7 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
 
     The member is the authenticated principal, never a field of the request. A refusal by the market
     is an OK answer with a report (exec_type REJECTED or CANCEL_REJECTED); a gRPC status other than
-    OK means that nothing is known to have reached the market (see SPEC.md, errors and retry).
+    OK means that nothing is known to have reached the market (see docs/api.md, errors and retry).
     """
 
     @_abc_1.abstractmethod
@@ -132,7 +132,7 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _order_service_pb2.GetOrderRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_order_service_pb2.GetOrderResponse, _abc.Awaitable[_order_service_pb2.GetOrderResponse]]:
-        """Tells an order of this trading day, by order_id or by any cl_ord_id used for it."""
+        """Returns an order of this trading day, by order_id or by any cl_ord_id used for it."""
 
     @_abc_1.abstractmethod
     def ListOrders(

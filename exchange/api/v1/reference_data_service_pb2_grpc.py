@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class ReferenceDataServiceStub:
-    """What can be traded. Needs no member.
+    """Instrument reference data. Needs no member.
     """
 
     def __init__(self, channel):
@@ -48,11 +48,11 @@ class ReferenceDataServiceStub:
 
 
 class ReferenceDataServiceServicer:
-    """What can be traded. Needs no member.
+    """Instrument reference data. Needs no member.
     """
 
     def GetInstrument(self, request, context):
-        """Tells one instrument.
+        """Returns one instrument.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -87,7 +87,7 @@ def add_ReferenceDataServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ReferenceDataService:
-    """What can be traded. Needs no member.
+    """Instrument reference data. Needs no member.
     """
 
     @staticmethod

@@ -27,29 +27,29 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class ReferenceDataServiceStub:
-    """What can be traded. Needs no member."""
+    """Instrument reference data. Needs no member."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> ReferenceDataServiceAsyncStub: ...
     GetInstrument: _grpc.UnaryUnaryMultiCallable[_reference_data_service_pb2.GetInstrumentRequest, _reference_data_service_pb2.GetInstrumentResponse]
-    """Tells one instrument."""
+    """Returns one instrument."""
     ListInstruments: _grpc.UnaryUnaryMultiCallable[_reference_data_service_pb2.ListInstrumentsRequest, _reference_data_service_pb2.ListInstrumentsResponse]
     """Lists instruments by instrument_id."""
 
 @_typing.type_check_only
 class ReferenceDataServiceAsyncStub(ReferenceDataServiceStub):
-    """What can be traded. Needs no member."""
+    """Instrument reference data. Needs no member."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetInstrument: _aio.UnaryUnaryMultiCallable[_reference_data_service_pb2.GetInstrumentRequest, _reference_data_service_pb2.GetInstrumentResponse]  # type: ignore[assignment]
-    """Tells one instrument."""
+    """Returns one instrument."""
     ListInstruments: _aio.UnaryUnaryMultiCallable[_reference_data_service_pb2.ListInstrumentsRequest, _reference_data_service_pb2.ListInstrumentsResponse]  # type: ignore[assignment]
     """Lists instruments by instrument_id."""
 
 class ReferenceDataServiceServicer(metaclass=_abc_1.ABCMeta):
-    """What can be traded. Needs no member."""
+    """Instrument reference data. Needs no member."""
 
     @_abc_1.abstractmethod
     def GetInstrument(
@@ -57,7 +57,7 @@ class ReferenceDataServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _reference_data_service_pb2.GetInstrumentRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_reference_data_service_pb2.GetInstrumentResponse, _abc.Awaitable[_reference_data_service_pb2.GetInstrumentResponse]]:
-        """Tells one instrument."""
+        """Returns one instrument."""
 
     @_abc_1.abstractmethod
     def ListInstruments(
