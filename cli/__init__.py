@@ -1,6 +1,5 @@
-"""The command lines: ``exchange`` runs a node, ``exctl`` operates one.
+"""The command lines: `exchange` runs nodes and `exctl` operates them.
 
-``exctl`` speaks gRPC through ``exchange.client``, or reads a stopped node's storage offline.
-No rule of the market lives here: arguments become a call, the answer becomes a table or JSON.
-The JSON shapes and the exit codes are contracts.
+`exctl` uses `exchange.client`, or reads a data directory offline. It contains no market rules. Its
+JSON output and exit codes are stable.
 """

@@ -37,7 +37,9 @@ class MarketMaker:
     async def follow_executions(self) -> None:
         """Keep the position; runs until canceled."""
         async for report in self._client.executions():
-            if isinstance(report, ExecutionReport) and report.exec_type == int(ExecType.TRADE):
+            if not isinstance(report, ExecutionReport) or report.symbol != self._symbol:
+                continue
+            if report.exec_type == int(ExecType.TRADE):
                 self.position += (
                     report.last_qty if report.side == int(Side.BUY) else -report.last_qty
                 )

@@ -1,8 +1,4 @@
-"""Leave for what cannot be taken back.
-
-Room: showing what would happen and asking. `--yes` stands for the answer in scripts; without a
-terminal and without it nothing is done (exit status 6).
-"""
+"""Confirmation of destructive commands. Without a terminal or `--yes`, they exit with 6."""
 
 from __future__ import annotations
 
@@ -26,9 +22,9 @@ def confirm(impact: str, word: str, *, yes: bool) -> None:
     if yes:
         return
     if not sys.stdin.isatty():
-        warn("not done: stdin is no terminal, so nobody can be asked; --yes gives leave")
+        warn("not done: stdin is not a terminal; pass --yes to confirm")
         sys.exit(exit_codes.NOT_CONFIRMED)
-    answer = click.prompt(f"type {word!r} to go on", default="", show_default=False, err=True)
+    answer = click.prompt(f"type {word!r} to confirm", default="", show_default=False, err=True)
     if answer.strip() != word:
         warn("not done")
         sys.exit(exit_codes.NOT_CONFIRMED)

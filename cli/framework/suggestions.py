@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from cli.framework.connection import Connection
 from exchange.model.spelling import suggestion
@@ -10,6 +11,7 @@ from exchange.model.spelling import suggestion
 KINDS = {
     "UNKNOWN_SYMBOL": ("instrument",),
     "UNKNOWN_MEMBER": ("member",),
+    "UNKNOWN_PRINCIPAL": ("member",),
     "UNKNOWN_ACCOUNT": ("account",),
     "UNKNOWN_TARGET": ("instrument", "member", "account"),
 }
@@ -29,7 +31,7 @@ async def name_hint(connection: Connection, reason: str, typed: Mapping[str, obj
         "member": [member],
         "account": [account or typed.get("name")],
     }
-    async with connection.client() as client:
+    async with replace(connection, member=None).client() as client:
         for kind in KINDS[reason]:
             try:
                 if kind == "instrument":

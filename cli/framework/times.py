@@ -1,8 +1,4 @@
-"""Times on the command line: options that take a moment or a length, cells that show one.
-
-Room: the two parameter types and how tables show a moment; the forms themselves are those of
-`exchange.schedule.moments`. JSON keeps the API's nanoseconds.
-"""
+"""Parameter types and table cells for times and durations; see `exchange.schedule.moments`."""
 
 from __future__ import annotations
 
@@ -75,7 +71,7 @@ class Zone(click.ParamType[tzinfo]):
 
 
 zone_option = click.option(
-    "--zone", type=Zone(), default="UTC", show_default=True, help="Time zone of what is shown."
+    "--zone", type=Zone(), default="UTC", show_default=True, help="Time zone of the output."
 )
 
 

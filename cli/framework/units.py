@@ -32,9 +32,10 @@ class Units:
     def read(self, text: str, decimals: int, option: str, unit: str) -> int:
         """A typed number in smallest units, each 10**-decimals of `unit`. Raises ValueError."""
         from exchange.client.decimals import decimal_of, scaled
+        from exchange.model.units import NOTIONAL_MAX
 
         if not self.is_raw(text, option):
-            return scaled(text, decimals, option)
+            return scaled(text, decimals, option, NOTIONAL_MAX)
         if self.setting is None and decimals and int(text):
             warn(
                 f"warning: {option} {text} counts smallest units, so it means "

@@ -1,12 +1,7 @@
-"""The identities of a cluster: one authority, a certificate for each node and each operator.
+"""A cluster's certificate authority and the certificates of its nodes, operators and members.
 
-Room: making keys and certificates and reading what is in them; it starts nothing. A node is known
-by the subject alternative name `URI:node:NAME`, an operator by `URI:operator:NAME`, whatever their
-addresses are. Keys are P-256 (TLS libraries everywhere take it) and readable by their owner only;
-nothing is ever written over but the list of what was revoked (`revocation_list.py`).
-
-    DIR/ca.pem  DIR/ca.key  DIR/n1.pem  DIR/n1.key ...  DIR/operator.pem  DIR/operator.key
-    DIR/crl.pem
+The subject alternative name `URI:ROLE:NAME` is the identity. Keys are P-256, readable only by their
+owner, and never overwritten. The files are DIR/NAME.pem and DIR/NAME.key.
 """
 
 from __future__ import annotations
@@ -118,7 +113,7 @@ def issue(
         ValueError: an address is not an IP address.
     """
     if name == CRL:
-        raise PkiError(f"{name!r} is the list of what was revoked; choose another name")
+        raise PkiError(f"{name!r} is reserved for the revocation list; choose another name")
     authority, key = _authority(directory)
     own = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"{role}:{name}")])
@@ -171,11 +166,11 @@ def revoke(directory: Path, name: str) -> Identity:
     certificate = _read_certificate(path)
     found = _identity(path, certificate, rows)
     if found.is_authority:
-        raise PkiError(f"{path} is the authority: nothing that it signed would count without it")
+        raise PkiError(f"{path} is the authority: revoking it would invalidate every certificate")
     if found.is_revoked:
         raise PkiError(f"{path} is revoked already")
     if authority.not_valid_after_utc <= dt.datetime.now(dt.UTC):
-        raise PkiError(f"the authority in {directory} has ended, and with it all that it signed")
+        raise PkiError(f"the authority in {directory} has expired, and so have its certificates")
     rows.append(revoked_now(certificate.serial_number))
     write_list(directory, authority, key, rows)
     return _identity(path, certificate, rows)
@@ -197,7 +192,7 @@ def show(directory: Path) -> list[Identity]:
 def _make_directory(path: Path) -> None:
     path.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
     if any(path.iterdir()):
-        raise PkiError(f"{path} is not empty, and keys are never written over; name another")
+        raise PkiError(f"{path} is not empty, and keys are never overwritten; name another")
 
 
 # Each has a name of its own: TLS looks for an issuer by name, and takes the first of two.
@@ -265,7 +260,7 @@ def _create(path: Path, content: bytes, mode: int) -> None:
     try:
         fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
     except FileExistsError:
-        raise PkiError(f"{path} is there already, and keys are never written over") from None
+        raise PkiError(f"{path} already exists, and keys are never overwritten") from None
     with os.fdopen(fd, "wb") as file:
         file.write(content)
         file.flush()

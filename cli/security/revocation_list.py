@@ -1,7 +1,6 @@
-"""The revocation list of an authority: DIR/crl.pem, which nodes read as `tls.client_crl_file`.
+"""The CA's revocation list, DIR/crl.pem (RFC 5280).
 
-Room: one file (RFC 5280, PEM), replaced as a whole so that nobody reads half of it. It is valid as
-long as its authority: nothing has to be renewed for the revoked to stay so.
+It is replaced atomically and is valid as long as the CA, so it needs no periodic renewal.
 """
 
 from __future__ import annotations

@@ -1,11 +1,8 @@
-"""Settings that are allowed, and let a member take what is not his: warnings on stderr.
+"""Warnings about valid settings that a member could exploit.
 
-Room: two of them, each told to the operator who sets one side of it.
-
-- A member buys from a friend at one end of the static band and sells back to him at the other. What
-  that costs him beyond his initial margin the venue pays (RULEBOOK R7.1, R8.11).
-- One lot in a gap of the book trips the breaker of an instrument, unless a narrower dynamic band
-  keeps such a trade from printing (RULEBOOK R7.2, R7.3).
+A member can buy from an accomplice at one end of the static band and sell back at the other; the
+venue bears any loss beyond the initial margin (RULEBOOK R7.1, R8.11). One lot traded in a gap of
+the book can trip a circuit breaker unless a narrower dynamic band prevents it (R7.2, R7.3).
 """
 
 from __future__ import annotations
@@ -51,7 +48,7 @@ def warn_of_margin(
     if loss > margin:
         warn(
             f"the static band of {symbol} is too wide, or there is none, for the initial margin of "
-            f"{account} ({margin} bp): what it loses to a friend beyond that, nobody pays"
+            f"{account} ({margin} bp): the venue bears any loss beyond that margin"
         )
 
 

@@ -5,16 +5,18 @@ Commands are retried under their `request_id` (None = a new UUID). A rejection r
 
 from __future__ import annotations
 
+from decimal import Decimal
+
 from google.protobuf.field_mask_pb2 import FieldMask
 
 from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.api_number import number
 from exchange.client.commands import new_id
-from exchange.client.decimals import Number, price_units
+from exchange.client.decimals import Number, price_units, quantity_units, scaled
 from exchange.client.market_calls import MarketCalls
 from exchange.model.enums import AssetClass, Standing, StpMode
-from exchange.model.units import QTY_MAX
+from exchange.model.units import NOTIONAL_MAX, PRICE_DECIMALS, QTY_MAX
 
 
 def instrument(
@@ -24,11 +26,12 @@ def instrument(
     currency: str,
     mic: str,
     tick_size: Number,
-    lot_size: int = 1,
+    lot_size: Number = 1,
     qty_decimals: int = 0,
-    min_order_qty: int = 0,
-    max_order_qty: int = QTY_MAX,
+    min_order_qty: Number = 0,
+    max_order_qty: Number = QTY_MAX,
     max_order_notional: int = 0,
+    max_order_value: str | Decimal | None = None,
     reference_price: Number = 0,
     static_band_bp: int = 0,
     contract_multiplier: int = 1,
@@ -42,11 +45,12 @@ def instrument(
         currency: quote currency, 3 to 8 of A-Z 0-9.
         mic: market identifier code, 4 of A-Z 0-9.
         tick_size: smallest price step; int = units of 1e-9, str or Decimal = quote currency.
-        lot_size: smallest quantity step, base units.
+        lot_size: smallest quantity step; int = base units, str or Decimal = displayed units.
         qty_decimals: one base unit is 10**-qty_decimals of what is shown; 0 to 9.
-        min_order_qty: base units; 0 = lot_size.
-        max_order_qty: base units.
+        min_order_qty: as lot_size; 0 = lot_size.
+        max_order_qty: as lot_size.
         max_order_notional: 1e-9 quote units times base units; 0 = no limit.
+        max_order_value: the same limit in the quote currency.
         reference_price: previous close, as tick_size; 0 = none.
         static_band_bp: basis points around reference_price; 0 = no band.
         contract_multiplier: value of one price unit and one whole unit of quantity.
@@ -55,6 +59,12 @@ def instrument(
     Raises:
         TypeError, ValueError: a price is no number, or there is no such asset class.
     """
+    lot_size, min_order_qty, max_order_qty = (
+        quantity_units(qty, qty_decimals) for qty in (lot_size, min_order_qty, max_order_qty)
+    )
+    if max_order_value is not None:
+        decimals = PRICE_DECIMALS + qty_decimals
+        max_order_notional = scaled(str(max_order_value), decimals, "max_order_value", NOTIONAL_MAX)
     return Instrument(
         symbol=symbol,
         asset_class=number(AssetClass, asset_class),

@@ -300,6 +300,7 @@ class Client:
     adjust_cash = _blocking(AsyncClient.adjust_cash)
     adjust_position = _blocking(AsyncClient.adjust_position)
     bust_trade = _blocking(AsyncClient.bust_trade)
+    instrument_of_trade = _blocking(AsyncClient.instrument_of_trade)
     correct_trade = _blocking(AsyncClient.correct_trade)
     emergency_close = _blocking(AsyncClient.emergency_close)
     risk_settings = _blocking(AsyncClient.risk_settings)

@@ -66,7 +66,7 @@ def new_order(
         TypeError: a float.
         ValueError: no number, side, order type, book or time in force.
     """
-    is_market = price is None or price == MARKET
+    is_market = price is None or (isinstance(price, str) and price.lower() == MARKET)
     plain_type = OrdType.MARKET if is_market else OrdType.LIMIT
     return NewOrder(
         cl_ord_id=new_id() if cl_ord_id is None else cl_ord_id,

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from decimal import Decimal, InvalidOperation
 
+from exchange.api.v1.common_pb2 import Instrument
 from exchange.model.units import PRICE_DECIMALS
 
 Number = int | str | Decimal
@@ -45,9 +46,19 @@ def decimal_price(units: int) -> Decimal:
 
 def decimal_of(units: int, decimals: int) -> Decimal:
     """`units` of 10**-decimals as a plain decimal number, without trailing zeros."""
-    value = Decimal(units).scaleb(-decimals)
-    whole = value.to_integral_value()
-    return whole if value == whole else value.normalize()
+    text = f"{Decimal(f'{units}e-{decimals}'):f}"  # arithmetic would round to 28 digits
+    return Decimal(text.rstrip("0") if decimals else text)
+
+
+def decimal_places(number: str | Decimal) -> int:
+    """How many decimals a number needs: 3 for 0.0010."""
+    return len(f"{Decimal(number):f}".partition(".")[2].rstrip("0"))
+
+
+def max_order_value(instrument: Instrument) -> Decimal:
+    """An instrument's `max_order_notional` in its currency; 0 = no limit."""
+    decimals = PRICE_DECIMALS + instrument.qty_decimals
+    return decimal_of(int(instrument.max_order_notional or 0), decimals)
 
 
 def check_number(value: object, what: str) -> None:
@@ -61,7 +72,7 @@ def check_number(value: object, what: str) -> None:
         raise TypeError(f"{what} must be an int, a str or a Decimal, not {type(value).__name__}")
 
 
-def scaled(value: Number, decimals: int, what: str) -> int:
+def scaled(value: Number, decimals: int, what: str, most: int = INT64_MAX) -> int:
     """A number in units of 10**-decimals; `what` names it in errors. Raises as `price_units`."""
     check_number(value, what)
     if isinstance(value, int):
@@ -80,6 +91,6 @@ def scaled(value: Number, decimals: int, what: str) -> int:
         if rest:
             raise ValueError(f"{what} {value} has more than {decimals} decimals")
         units = -units if sign else units
-    if abs(units) > INT64_MAX:
+    if abs(units) > most:
         raise ValueError(f"{what} {value!r} is out of range")
     return units

@@ -1,8 +1,7 @@
-"""RiskService: limits, fees, money, corrections, emergency close, portfolios.
+"""RiskService: limits, fees, cash, corrections, emergency close and portfolios.
 
-Amounts of money are decimal numbers of currency units, `str` or Decimal; prices and quantities as
-everywhere in the client's messages: 1e-9 quote units and base units. Commands have a `request_id`
-(None = a fresh UUID) and are repeated under it until answered.
+A `str` or Decimal is in displayed units; an `int` price or quantity counts smallest units. Commands
+are retried under their `request_id` (None = a new UUID) until answered.
 """
 
 from __future__ import annotations
@@ -13,13 +12,15 @@ from typing import Any, TypeVar
 import grpc
 
 from exchange.api.v1 import risk_service_pb2 as pb
-from exchange.client.caller import Caller
+from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.commands import new_id
+from exchange.client.decimals import Number, price_units, quantity_units
+from exchange.client.reference_data_calls import ReferenceDataCalls
 
 Answer = TypeVar("Answer")
 
 
-class RiskCalls(Caller):
+class RiskCalls(ReferenceDataCalls):
     """RiskService."""
 
     async def set_account_limits(
@@ -48,11 +49,13 @@ class RiskCalls(Caller):
         return await self._sent(self._risk.SetFeeSchedule, request)
 
     async def set_average_daily_volume(
-        self, symbol: str, adv_qty: int, *, request_id: str | None = None
+        self, symbol: str, adv_qty: Number, *, request_id: str | None = None
     ) -> pb.SetAverageDailyVolumeResponse:
-        """Set the volume that R8.10 measures orders by, base units; 0 = unknown."""
+        """Set the volume that R8.10 measures orders by; 0 = unknown."""
         request = pb.SetAverageDailyVolumeRequest(
-            request_id=request_id or new_id(), symbol=symbol, adv_qty=adv_qty
+            request_id=request_id or new_id(),
+            symbol=symbol,
+            adv_qty=await self._qty_units(symbol, adv_qty),
         )
         return await self._sent(self._risk.SetAverageDailyVolume, request)
 
@@ -100,9 +103,9 @@ class RiskCalls(Caller):
         member: str,
         account: str,
         symbol: str,
-        qty: int,
+        qty: Number,
         *,
-        price: int,
+        price: Number,
         reason: str,
         request_id: str | None = None,
     ) -> pb.AdjustPositionResponse:
@@ -112,8 +115,8 @@ class RiskCalls(Caller):
             member=member,
             account=account,
             symbol=symbol,
-            qty=qty,
-            price=price,
+            qty=await self._qty_units(symbol, qty),
+            price=price_units(price),
             reason=reason,
         )
         return await self._sent(self._risk.AdjustPosition, request)
@@ -140,16 +143,18 @@ class RiskCalls(Caller):
         trade_id: int,
         reason: str,
         *,
-        price: int = 0,
-        qty: int = 0,
+        price: Number = 0,
+        qty: Number = 0,
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> pb.CorrectTradeResponse:
         """Give a trade of this trading day another price or quantity; 0 = as it is."""
+        if not isinstance(qty, int):
+            qty = quantity_units(qty, (await self.instrument_of_trade(trade_id)).qty_decimals)
         request = pb.CorrectTradeRequest(
             request_id=request_id or new_id(),
             trade_id=trade_id,
-            price=price,
+            price=price_units(price),
             qty=qty,
             reason=reason,
             validate_only=validate_only,
@@ -173,6 +178,14 @@ class RiskCalls(Caller):
         """Money, holdings and limits of a member's accounts; "" = the caller's, all of them."""
         request = pb.GetPortfolioRequest(member=member, account=account)
         return await self._pages(self._risk.GetPortfolio, request, lambda page: page.portfolios)
+
+    async def instrument_of_trade(self, trade_id: int) -> Instrument:
+        """The instrument of a trade that can still be corrected."""
+        found = await self.bust_trade(trade_id, "look up", validate_only=True)
+        return await self.get_instrument(found.trade.symbol)
+
+    async def _qty_units(self, symbol: str, qty: Number) -> int:
+        return qty if isinstance(qty, int) else quantity_units(qty, await self.qty_decimals(symbol))
 
     async def _sent(
         self, method: grpc.aio.UnaryUnaryMultiCallable[Any, Answer], request: Any

@@ -109,7 +109,7 @@ enum : int { CASH_ = 1, MARGIN_ = 2 };
 constexpr bool is_AccountType(int64_t v) { return v == 1 || v == 2; }
 
 namespace AccountFlag {
-enum : int { RETAIL_ = 1, PATTERN_DAY_TRADER_ = 2 };
+enum : int { RETAIL_ = 1, PATTERN_DAY_TRADER_ = 2, DISPLAY_POSITION_ = 256, DISPLAY_ORDER_QTY_ = 512 };
 }
 
 namespace CashDirection {

@@ -42,6 +42,13 @@ class AccountFlag(IntFlag):
 
     RETAIL = 1
     PATTERN_DAY_TRADER = 2
+    DISPLAY_POSITION = 256
+    DISPLAY_ORDER_QTY = 512
+
+
+DISPLAY_FLAGS = AccountFlag.DISPLAY_POSITION | AccountFlag.DISPLAY_ORDER_QTY
+DISPLAY_DECIMALS = 6
+"""With its DISPLAY flag, a quantity limit counts millionths of a displayed unit (rules 9)."""
 
 
 class CashDirection(IntEnum):
@@ -95,6 +102,7 @@ class AccountLimits(msgspec.Struct, frozen=True, gc=False):
     def fault(self) -> str:
         """Name of the first field that is out of range, or "" (ladder order = field order)."""
         initial, maintenance = self.margins_bp()
+        qty_max = POSITION_MAX if self.flags & AccountFlag.DISPLAY_ORDER_QTY else QTY_MAX
         checks = (
             (
                 "account_type",
@@ -103,7 +111,7 @@ class AccountLimits(msgspec.Struct, frozen=True, gc=False):
             ("flags", not self.flags & ~sum(AccountFlag)),
             ("credit_limit", 0 <= self.credit_limit <= NOTIONAL_MAX),
             ("max_position", 0 <= self.max_position <= POSITION_MAX),
-            ("max_order_qty", 0 <= self.max_order_qty <= QTY_MAX),
+            ("max_order_qty", 0 <= self.max_order_qty <= qty_max),
             ("max_order_notional", 0 <= self.max_order_notional <= NOTIONAL_MAX),
             ("collar_bp", 0 <= self.collar_bp <= BASIS_POINTS),
             ("concentration_bp", 0 <= self.concentration_bp <= SHARE_MAX_BP),
@@ -113,6 +121,19 @@ class AccountLimits(msgspec.Struct, frozen=True, gc=False):
             ("call_grace_ns", 0 <= self.call_grace_ns <= GRACE_MAX_NS),
         )
         return next((name for name, valid in checks if not valid), "")
+
+    def is_order_too_large(self, qty: int, qty_decimals: int) -> bool:
+        """Whether an order of `qty` base units exceeds `max_order_qty`."""
+        return self._exceeds(qty, qty_decimals, self.max_order_qty, AccountFlag.DISPLAY_ORDER_QTY)
+
+    def is_position_too_large(self, qty: int, qty_decimals: int) -> bool:
+        """Whether a position of `qty` base units exceeds `max_position`."""
+        return self._exceeds(qty, qty_decimals, self.max_position, AccountFlag.DISPLAY_POSITION)
+
+    def _exceeds(self, qty: int, qty_decimals: int, limit: int, flag: AccountFlag) -> bool:
+        if limit and self.flags & flag:
+            return bool(qty > limit * 10**qty_decimals // 10**DISPLAY_DECIMALS)
+        return 0 < limit < qty
 
     def margins_bp(self) -> tuple[int, int]:
         """Initial and maintenance margin in force, basis points (defaults 50 % and 25 %)."""

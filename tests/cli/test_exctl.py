@@ -15,6 +15,7 @@ import click
 import pytest
 
 from cli.exctl import TABLE, main
+from exchange import __version__
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
 from exchange.gateway.session.codec_choice import BUILT_CODECS
@@ -77,7 +78,7 @@ def test_an_answer_that_cannot_be_written_has_a_status_of_its_own(
         )
 
     assert done.returncode == 74
-    assert "the answer cannot be written: No space left on device" in done.stderr
+    assert "the output cannot be written: No space left on device" in done.stderr
     assert len(done.stderr.splitlines()) == 1
     assert exctl.json("order", "show", "--member", "alice", name)["ord_status"] == "ORD_STATUS_NEW"
 
@@ -98,7 +99,7 @@ def test_a_name_that_is_none_is_a_usage_error(exctl: Exctl, who: tuple[str, str]
 def test_version_names_engine_and_codec(exctl: Exctl) -> None:
     told = exctl.json("version")
 
-    chosen = (BUILT_ENGINES[-1], BUILT_CODECS[-1], "0.1.0")
+    chosen = (BUILT_ENGINES[-1], BUILT_CODECS[-1], __version__)
     assert (told["engine"], told["codec"], told["version"]) == chosen
     assert told["abi"] == sysconfig.get_config_var("SOABI")
     assert (told["native_engine"] == "built") == (NATIVE in BUILT_ENGINES)
@@ -156,7 +157,7 @@ def test_a_decimal_quantity_is_shown_as_it_was_given(exctl: Exctl) -> None:
         exctl("order", "mass-cancel", "--member", "mm1", "--cl-ord-id", again).stdout for _ in "ab"
     ]
     assert "canceled  1\n" in told[0]
-    assert "canceled  done before" in told[1]  # and not 0
+    assert "canceled  already done" in told[1]  # and not 0
 
 
 @pytest.mark.parametrize(
@@ -251,7 +252,7 @@ def test_what_destroys_shows_its_impact_and_asks(exctl: Exctl) -> None:
     assert "Missing option '--reason'" in exctl("halt", "XYZ", code=2).stderr
     refused = exctl(*halt, code=6)
     assert "halts XYZ; 1 orders are canceled" in refused.stderr
-    assert "--yes gives leave" in refused.stderr
+    assert "pass --yes to confirm" in refused.stderr
     assert exctl.json("instrument", "show", "XYZ")["phase"] == "PHASE_CONTINUOUS"
     assert json.loads(exctl("-o", "json", *halt, "--yes").stdout)["canceled_count"] == 1
     exctl("resume", "XYZ", "--direct", "--reason", "over", "--yes")

@@ -1,4 +1,4 @@
-"""`exctl account`: accounts of members, their money and holdings."""
+"""`exctl account`: members' accounts, with their cash and positions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Account, Balance, Holding, Order, Portfolio
 
-account = noun("account", "Accounts of a member: add, disable, enable, list, show.")
+account = noun("account", "Manage members' accounts.")
 
 
 @account.command("add", cls=Verb)
@@ -38,7 +38,7 @@ def add(app: App, member: str, name: str, request_id: str | None) -> None:
 @request_id_option
 @with_app
 def disable(app: App, member: str, name: str, request_id: str | None) -> None:
-    """Refuse new orders of an account; its cancels are taken, its open orders stay.
+    """Reject an account's new orders. Open orders stay and can be canceled.
 
     \b
     Example:
@@ -53,7 +53,7 @@ def disable(app: App, member: str, name: str, request_id: str | None) -> None:
 @request_id_option
 @with_app
 def enable(app: App, member: str, name: str, request_id: str | None) -> None:
-    """Take orders of an account again.
+    """Accept an account's orders again.
 
     \b
     Example:
@@ -66,7 +66,7 @@ def enable(app: App, member: str, name: str, request_id: str | None) -> None:
 @click.argument("member", default="")
 @with_app
 def list_accounts(app: App, member: str) -> None:
-    """List accounts, of one member or of all.
+    """List all accounts, or those of one member.
 
     \b
     Example:
@@ -89,7 +89,7 @@ def list_accounts(app: App, member: str) -> None:
 @click.argument("name", default="")
 @with_app
 def show(app: App, member: str, name: str) -> None:
-    """Show cash, buying power, margin, positions, open orders and results of one account or of all.
+    """Show cash, buying power, margin, positions, open orders and P&L of a member's accounts.
 
     \b
     Examples:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
@@ -13,23 +14,25 @@ if TYPE_CHECKING:
 
 RATES = ("maker_ppm", "taker_ppm", "auction_ppm")
 
-fees = noun("fees", "Maker and taker fees: set, show.")
+fees = noun("fees", "Manage maker and taker fees.")
 
 
 @fees.command("set", cls=Verb)
-@click.option("--symbol", default="", help="One instrument; else all without a schedule.")
-@click.option("--tier", type=click.IntRange(0, 255), default=0, help="Member tier.")
-@click.option("--maker-ppm", type=int, help="Resting order; negative = a rebate.")
-@click.option("--taker-ppm", type=int, help="Incoming order.")
-@click.option("--auction-ppm", type=int, help="Both sides of an uncross.")
+@click.option(
+    "--symbol", default="", help="Instrument. Default: all that have no fees of their own."
+)
+@click.option("--tier", type=Whole(0, 255), default=0, help="Member tier.")
+@click.option("--maker-ppm", type=int, help="Fee of the resting order; negative for a rebate.")
+@click.option("--taker-ppm", type=int, help="Fee of the incoming order.")
+@click.option("--auction-ppm", type=int, help="Fee of each side in an auction.")
 @request_id_option
 @with_app
 def set_fees(
     app: App, /, symbol: str, tier: int, request_id: str | None, **rates: int | None
 ) -> None:
-    """Change a schedule; rates are millionths of the notional (100 = one basis point).
+    """Change a fee schedule. Rates are millionths of the notional (100 = one basis point).
 
-    A rate that is not named stays as it is in force.
+    Rates that are not given keep their current value.
 
     \b
     Example:
@@ -40,7 +43,7 @@ def set_fees(
 
     given = {name: rate for name, rate in rates.items() if rate is not None}
     if not given:
-        raise click.UsageError("name --maker-ppm, --taker-ppm or --auction-ppm")
+        raise click.UsageError("pass --maker-ppm, --taker-ppm or --auction-ppm")
 
     async def work(client: AsyncClient) -> None:
         rows = (await client.risk_settings()).fee_schedules

@@ -9,6 +9,7 @@ import click
 
 from cli.framework.confirm import confirm
 from cli.framework.output import canceled_by, enum_name
+from cli.framework.params import Whole
 from cli.framework.verb import (
     App,
     Verb,
@@ -23,17 +24,17 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import KillTarget
 
-kill = noun("kill", "Kill switches: engage, release, status.")
+kill = noun("kill", "Engage and release kill switches.")
 
 
 def target_options(function: Callable[..., Any]) -> Callable[..., Any]:
     """What a kill switch covers: exactly one of these."""
     for option in (
-        click.option("--market", is_flag=True, help="Everything."),
+        click.option("--market", is_flag=True, help="The whole market."),
         click.option("--symbol", default="", help="One instrument."),
         click.option("--member", default="", help="One member."),
         click.option("--account", default="", metavar="MEMBER/ACCOUNT", help="One account."),
-        click.option("--session", "session_id", type=click.IntRange(1), help="One session."),
+        click.option("--session", "session_id", type=Whole(1), help="One session."),
     ):
         function = option(function)
     return function
@@ -46,7 +47,7 @@ def target_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @request_id_option
 @with_app
 def engage(app: App, /, reason: str, yes: bool, request_id: str | None, **target: Any) -> None:
-    """Cancel all open orders of the target and refuse new ones until it is released.
+    """Cancel the target's open orders and reject new ones until the switch is released.
 
     \b
     Examples:
@@ -77,14 +78,14 @@ def engage(app: App, /, reason: str, yes: bool, request_id: str | None, **target
 @request_id_option
 @with_app
 def release(app: App, /, reason: str, yes: bool, request_id: str | None, **target: Any) -> None:
-    """Take orders of the target again.
+    """Accept the target's orders again.
 
     \b
     Example:
       exctl kill release --member mm1 --reason "fixed and tested"
     """
     scope, covered = _target(**target)
-    confirm(f"releases the kill switch on {scope}: new orders are taken again", scope, yes=yes)
+    confirm(f"releases the kill switch on {scope}: new orders are accepted again", scope, yes=yes)
 
     async def work(client: AsyncClient) -> None:
         told = await client.release_kill_switch(covered, reason, request_id=request_id)

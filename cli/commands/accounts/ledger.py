@@ -1,4 +1,4 @@
-"""`exctl ledger`: what moved accounts, and balances by double entry."""
+"""`exctl ledger`: double-entry postings and balances."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.output import enum_name
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 
 if TYPE_CHECKING:
@@ -14,16 +15,18 @@ if TYPE_CHECKING:
     from exchange.client.messages import GetLedgerBalancesResponse, LedgerAmount, LedgerEntry
 
 SHOWN = 50
-ledger = noun("ledger", "The ledger: entries, balances.")
+ledger = noun("ledger", "Show ledger entries and balances.")
 
 
 @ledger.command("show", cls=Verb)
 @click.argument("member", default="")
 @click.argument("account", default="")
-@click.option("--limit", type=click.IntRange(0), default=SHOWN, show_default=True, help="0 = all.")
+@click.option(
+    "--limit", type=Whole(0), default=SHOWN, show_default=True, help="Maximum rows; 0 = all."
+)
 @with_app
 def show(app: App, member: str, account: str, limit: int) -> None:
-    """Show what moved an account, newest first: trades, fees, busts, deposits, variation.
+    """Show ledger entries, newest first: trades, fees, busts, deposits and variation margin.
 
     \b
     Examples:
@@ -57,7 +60,7 @@ def show(app: App, member: str, account: str, limit: int) -> None:
 @click.argument("account", default="")
 @with_app
 def balances(app: App, member: str, account: str) -> None:
-    """Show balances: of an account, of a member, or of everybody and the house.
+    """Show the balances of an account, a member, or all members and the venue.
 
     \b
     Examples:

@@ -1,12 +1,14 @@
-"""`exctl limits`: bounds of accounts and members (RULEBOOK R8)."""
+"""`exctl limits`: risk limits of accounts and members (RULEBOOK R8)."""
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.framework.output import enum_name
+from cli.framework.params import NUMBER, Whole
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 from cli.security.weak_settings import warn_of_margin
 
@@ -14,22 +16,24 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import AccountLimits
 
-limits = noun("limits", "Limits of accounts, members, instruments: get, set ...")
+limits = noun("limits", "Manage risk limits.")
 
 TYPES = {"none": 0, "cash": 1, "margin": 2}
+QUANTITIES = ("max_position", "max_order_qty")
 
 
 @limits.command("get", cls=Verb)
 @click.argument("member", default="")
 @with_app
 def get(app: App, member: str) -> None:
-    """Show the limits of accounts, of one member or of all that have any.
+    """Show account limits, for all members or one.
 
     \b
     Examples:
       exctl limits get
       exctl -o json limits get alice
     """
+    from exchange.client.rejections import qty_limit
 
     async def read(client: AsyncClient) -> list[AccountLimits]:
         told = await client.risk_settings()
@@ -49,8 +53,8 @@ def get(app: App, member: str) -> None:
             "retail": lambda row: row.retail,
             "pdt": lambda row: row.pattern_day_trader,
             "credit": lambda row: row.credit_limit,
-            "position": lambda row: row.max_position,
-            "order qty": lambda row: row.max_order_qty,
+            "position": lambda row: qty_limit(row, "max_position"),
+            "order qty": lambda row: qty_limit(row, "max_order_qty"),
             "notional": lambda row: row.max_order_notional,
             "collar bp": lambda row: row.collar_bp,
             "conc bp": lambda row: row.concentration_bp,
@@ -62,20 +66,45 @@ def get(app: App, member: str) -> None:
 @limits.command("set", cls=Verb)
 @click.argument("member")
 @click.argument("account")
-@click.option("--type", "kind", type=click.Choice(list(TYPES)), help="How the account pays.")
-@click.option("--retail/--no-retail", default=None, help="5 % price collar.")
+@click.option(
+    "--type",
+    "kind",
+    type=click.Choice(list(TYPES)),
+    help="Account type; none skips the buying power check.",
+)
+@click.option("--retail/--no-retail", default=None, help="Retail account, with a 5 % price collar.")
 @click.option("--pdt/--no-pdt", default=None, help="Flag as pattern day trader.")
-@click.option("--credit-limit", metavar="AMOUNT", help="Worst case, currency units; 0 = none.")
-@click.option("--max-position", type=click.IntRange(0), help="Base units; 0 = none.")
-@click.option("--max-order-qty", type=click.IntRange(0), help="Base units; 0 = none.")
-@click.option("--max-order-notional", metavar="AMOUNT", help="Currency units; 0 = none.")
-@click.option("--collar-bp", type=click.IntRange(0), help="Basis points; 0 = default.")
-@click.option("--concentration-bp", type=click.IntRange(0), help="Of the equity; 0 = none.")
-@click.option("--adv-bp", type=click.IntRange(0), help="Of the daily volume; 0 = none.")
-@click.option("--initial-margin-bp", type=click.IntRange(0), help="0 = 5000.")
-@click.option("--maintenance-margin-bp", type=click.IntRange(0), help="0 = 2500.")
-@click.option("--call-grace-s", type=click.IntRange(0), help="0 = 3600.")
-@click.option("--clear", is_flag=True, help="Begin from no limits, not from those in force.")
+@click.option("--credit-limit", type=NUMBER, help="Maximum exposure per currency; 0 = none.")
+@click.option(
+    "--max-position", type=NUMBER, help="Maximum position per instrument [units]; 0 = none."
+)
+@click.option("--max-order-qty", type=NUMBER, help="Maximum order quantity [units]; 0 = none.")
+@click.option(
+    "--max-order-notional", type=NUMBER, help="Maximum order value in its currency; 0 = none."
+)
+@click.option(
+    "--collar-bp", type=Whole(0), help="Price collar around the last price; 0 = none (retail: 500)."
+)
+@click.option(
+    "--concentration-bp", type=Whole(0), help="Maximum share of equity in one instrument; 0 = none."
+)
+@click.option(
+    "--adv-bp", type=Whole(0), help="Maximum order as a share of average daily volume; 0 = none."
+)
+@click.option(
+    "--initial-margin-bp", type=Whole(0), help="Initial margin rate; 0 = the default, 5000 (50 %)."
+)
+@click.option(
+    "--maintenance-margin-bp",
+    type=Whole(0),
+    help="Maintenance margin rate; 0 = the default, 2500 (25 %).",
+)
+@click.option(
+    "--call-grace-s",
+    type=Whole(0),
+    help="Seconds from margin call to liquidation; 0 = the default, 3600.",
+)
+@click.option("--clear", is_flag=True, help="Remove all limits first.")
 @request_id_option
 @with_app
 def set_limits(
@@ -90,7 +119,9 @@ def set_limits(
     request_id: str | None,
     **bounds: Any,
 ) -> None:
-    """Change limits of an account; what is not named stays as it is.
+    """Change an account's limits. Limits that are not given stay as they are.
+
+    In displayed units a quantity limit fits every instrument: 5000 is 5000 shares or 5000 coins.
 
     \b
     Examples:
@@ -99,6 +130,7 @@ def set_limits(
       exctl limits set alice alice --clear
     """
     from exchange.client.messages import AccountLimits
+    from exchange.client.rejections import qty_limit
 
     async def work(client: AsyncClient) -> None:
         wanted = AccountLimits()
@@ -107,13 +139,17 @@ def set_limits(
                 if (row.member, row.account) == (member, account):
                     wanted.CopyFrom(row)
         named = {"retail": retail, "pattern_day_trader": pdt, **bounds}
+        quantities = [name for name in QUANTITIES if bounds[name] is not None]
+        for name in quantities:
+            named |= await _quantity_limit(app, client, name, bounds[name])
         if kind is not None:
             named["account_type"] = TYPES[kind]
         for field, value in named.items():
             if value is not None:
                 setattr(wanted, field, value)
         told = await client.set_account_limits(member, account, wanted, request_id=request_id)
-        app.output.record(told, {"account": f"{member}/{account}", "limits": "set"})
+        booked = {name.replace("_", " "): qty_limit(wanted, name) for name in quantities}
+        app.output.record(told, {"account": f"{member}/{account}", "limits": "set", **booked})
         if enum_name(wanted, "account_type") == "margin":
             wanted.member, wanted.account = member, account
             warn_of_margin(await client.list_instruments(), [wanted])
@@ -121,17 +157,29 @@ def set_limits(
     app.run(work)
 
 
+async def _quantity_limit(app: App, client: AsyncClient, name: str, text: str) -> dict[str, object]:
+    """The two API fields of a quantity limit, of which one is set."""
+    option = "--" + name.replace("_", "-")
+    if Decimal(text) < 0:
+        raise click.UsageError(f"{option} {text} must not be negative")
+    if not app.units.is_raw(text, option):
+        return {name: 0, f"{name}_display": f"{Decimal(text):f}"}
+    scales = [(row.qty_decimals, row.symbol) for row in await client.list_instruments()]
+    decimals, symbol = max(scales, default=(0, ""))
+    return {name: app.units.read(text, decimals, option, symbol), f"{name}_display": ""}
+
+
 @limits.command("set-member", cls=Verb)
 @click.argument("member")
-@click.option("--fee-tier", type=click.IntRange(0, 255), help="Column of the fees.")
-@click.option("--order-rate", type=click.IntRange(0), help="Orders a second; 0 = any.")
-@click.option("--order-burst", type=click.IntRange(0), help="At once; 0 = the rate.")
-@click.option("--session-rate", type=click.IntRange(0), help="Of each session.")
-@click.option("--session-burst", type=click.IntRange(0), help="Of each session.")
+@click.option("--fee-tier", type=Whole(0, 255), help="Fee tier.")
+@click.option("--order-rate", type=Whole(0), help="Orders per second; 0 = unlimited.")
+@click.option("--order-burst", type=Whole(0), help="Burst size; 0 = same as the rate.")
+@click.option("--session-rate", type=Whole(0), help="Orders per second for each session.")
+@click.option("--session-burst", type=Whole(0), help="Burst size for each session.")
 @request_id_option
 @with_app
 def set_member(app: App, /, member: str, request_id: str | None, **fields: int | None) -> None:
-    """Change order rates and fee tier of a member; what is not named stays as it is.
+    """Change a member's order rates and fee tier. Values that are not given stay as they are.
 
     \b
     Example:
@@ -141,7 +189,7 @@ def set_member(app: App, /, member: str, request_id: str | None, **fields: int |
 
     given = {name: value for name, value in fields.items() if value is not None}
     if not given:
-        raise click.UsageError("nothing to change; `--help` lists what can be")
+        raise click.UsageError("nothing to change; see --help for the options")
 
     async def work(client: AsyncClient) -> None:
         wanted = MemberLimits()
@@ -159,7 +207,7 @@ def set_member(app: App, /, member: str, request_id: str | None, **fields: int |
 @limits.command("get-members", cls=Verb)
 @with_app
 def get_members(app: App) -> None:
-    """Show order rates and fee tiers of the members that have any.
+    """Show members' order rates and fee tiers.
 
     \b
     Example:
@@ -182,36 +230,47 @@ def get_members(app: App) -> None:
 
 @limits.command("set-volume", cls=Verb)
 @click.argument("symbol")
-@click.argument("qty", type=click.IntRange(0))
+@click.argument("qty", type=NUMBER)
 @request_id_option
 @with_app
-def set_volume(app: App, symbol: str, qty: int, request_id: str | None) -> None:
-    """Set the average daily volume that --adv-bp of accounts measures orders by (RULEBOOK R8.10).
+def set_volume(app: App, symbol: str, qty: str, request_id: str | None) -> None:
+    """Set the average daily volume that the --adv-bp limit refers to.
 
-    QTY is in base units; 0 = unknown, then no order is measured.
+    A QTY [units] of 0 turns the check off for the instrument.
 
     \b
     Example:
       exctl limits set-volume ABC 250000
     """
+    from exchange.client import decimal_of
+
+    decimals = app.run(lambda client: client.qty_decimals(symbol))
+    units = app.units.read(qty, decimals, "QTY", symbol)
     told = app.run(
-        lambda client: client.set_average_daily_volume(symbol, qty, request_id=request_id)
+        lambda client: client.set_average_daily_volume(symbol, units, request_id=request_id)
     )
-    app.output.record(told, {"symbol": symbol, "daily volume": qty})
+    app.output.record(told, {"symbol": symbol, "daily volume": decimal_of(units, decimals)})
 
 
 @limits.command("get-volumes", cls=Verb)
 @with_app
 def get_volumes(app: App) -> None:
-    """Show the average daily volumes that are known.
+    """Show the average daily volumes.
 
     \b
     Example:
       exctl limits get-volumes
     """
+    from exchange.client import decimal_of
+
     told = app.run(lambda client: client.risk_settings())
+    listed = app.run(lambda client: client.list_instruments())
+    scales = {row.symbol: row.qty_decimals for row in listed}
     app.output.rows(
         "volumes",
         list(told.volumes),
-        {"symbol": lambda row: row.symbol, "daily volume": lambda row: row.adv_qty},
+        {
+            "symbol": lambda row: row.symbol,
+            "daily volume": lambda row: decimal_of(row.adv_qty, scales[row.symbol]),
+        },
     )

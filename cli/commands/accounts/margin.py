@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.framework.params import Whole
 from cli.framework.times import LENGTH
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from exchange.client.messages import Balance, Portfolio
 
 SECOND_NS = 1_000_000_000
-margin = noun("margin", "Margin of accounts: show, set.")
+margin = noun("margin", "Show and set margin requirements.")
 
 
 @margin.command("show", cls=Verb)
@@ -24,10 +25,10 @@ margin = noun("margin", "Margin of accounts: show, set.")
 @click.option("--calls", is_flag=True, help="Only accounts with a margin call.")
 @with_app
 def show(app: App, member: str, account: str, calls: bool) -> None:
-    """Show equity against margin of margin accounts, of all members if none is named.
+    """Show equity and margin requirements, for all members or one.
 
-    Excess is equity less maintenance margin; below zero there is a margin call, and at its deadline
-    the exchange closes positions.
+    Excess is equity minus maintenance margin. A negative excess triggers a margin call, and the
+    exchange liquidates positions at its deadline.
 
     \b
     Examples:
@@ -60,9 +61,18 @@ def show(app: App, member: str, account: str, calls: bool) -> None:
 @margin.command("set", cls=Verb)
 @click.argument("member")
 @click.argument("account")
-@click.option("--initial-bp", type=click.IntRange(0), help="Basis points; 0 = 5000.")
-@click.option("--maintenance-bp", type=click.IntRange(0), help="Basis points; 0 = 2500.")
-@click.option("--grace", "grace_ns", type=LENGTH, help="From a call to the liquidation; 0s = 1h.")
+@click.option(
+    "--initial-bp", type=Whole(0), help="Initial margin rate; 0 = the default, 5000 (50 %)."
+)
+@click.option(
+    "--maintenance-bp", type=Whole(0), help="Maintenance margin rate; 0 = the default, 2500 (25 %)."
+)
+@click.option(
+    "--grace",
+    "grace_ns",
+    type=LENGTH,
+    help="Time from margin call to liquidation; 0s = the default, 1h.",
+)
 @request_id_option
 @with_app
 def set_margin(
@@ -75,7 +85,7 @@ def set_margin(
     grace_ns: int | None,
     request_id: str | None,
 ) -> None:
-    """Make an account a margin account with these rates; what is not named stays.
+    """Make an account a margin account. Rates that are not given stay as they are.
 
     \b
     Examples:
@@ -86,7 +96,7 @@ def set_margin(
     from exchange.model.risk import AccountType
 
     if grace_ns is not None and grace_ns % SECOND_NS:
-        raise click.UsageError("--grace is whole seconds")
+        raise click.UsageError("--grace must be whole seconds")
 
     async def work(client: AsyncClient) -> None:
         wanted = AccountLimits()

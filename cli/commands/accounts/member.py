@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from cli.framework.output import enum_name
+from cli.framework.output import enum_name, warn
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
     from exchange.client.messages import Member
 
-member = noun("member", "Trading firms: add, list, disable, enable.")
+member = noun("member", "Manage members (trading firms).")
 
 
 @member.command("add", cls=Verb)
@@ -22,11 +22,17 @@ member = noun("member", "Trading firms: add, list, disable, enable.")
 def add(app: App, name: str, request_id: str | None) -> None:
     """Add a member with one account of the same name.
 
+    The account can trade any amount until `exctl limits set` gives it a type or limits.
+
     \b
     Example:
       exctl member add alice
     """
     _show(app, app.run(lambda client: client.create_member(name, request_id=request_id)).member)
+    warn(
+        f"warning: {name} has no limits and can trade any amount; "
+        f"set some with `exctl limits set {name} {name} --type cash`"
+    )
 
 
 @member.command("list", cls=Verb)
@@ -56,7 +62,7 @@ def list_members(app: App) -> None:
 @request_id_option
 @with_app
 def disable(app: App, name: str, request_id: str | None) -> None:
-    """Refuse new orders of a member; its cancels are taken, its open orders stay.
+    """Reject a member's new orders. Open orders stay and can be canceled.
 
     \b
     Example:
@@ -70,7 +76,7 @@ def disable(app: App, name: str, request_id: str | None) -> None:
 @request_id_option
 @with_app
 def enable(app: App, name: str, request_id: str | None) -> None:
-    """Take orders of a member again.
+    """Accept a member's orders again.
 
     \b
     Example:

@@ -12,7 +12,7 @@ from cli.framework.verb import App, Verb, noun, reason_option, request_id_option
 if TYPE_CHECKING:
     from exchange.client.messages import Restriction
 
-restrict = noun("restrict", "The restricted list: add, remove, list.")
+restrict = noun("restrict", "Manage the restricted list.")
 
 
 def row_options(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -20,7 +20,11 @@ def row_options(function: Callable[..., Any]) -> Callable[..., Any]:
     for option in (
         click.option("--member", default="", help="A member."),
         click.option("--account", default="", metavar="MEMBER/ACCOUNT", help="An account."),
-        click.option("--symbol", default="", help="An instrument, alone or for one of those."),
+        click.option(
+            "--symbol",
+            default="",
+            help="An instrument, for everyone or for that member or account.",
+        ),
     ):
         function = option(function)
     return function
@@ -32,7 +36,7 @@ def row_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @request_id_option
 @with_app
 def add(app: App, /, reason: str, request_id: str | None, **row: str) -> None:
-    """Refuse new orders of a member or account, or in an instrument; open orders stay.
+    """Block new orders for a member, an account or an instrument. Open orders stay.
 
     \b
     Examples:
@@ -50,7 +54,7 @@ def add(app: App, /, reason: str, request_id: str | None, **row: str) -> None:
 @request_id_option
 @with_app
 def remove(app: App, /, reason: str, request_id: str | None, **row: str) -> None:
-    """Take a row off the list.
+    """Remove a restriction.
 
     \b
     Example:
@@ -86,12 +90,12 @@ def _row(*, member: str, account: str, symbol: str) -> Restriction:
     from exchange.client.messages import Restriction
 
     if member and account:
-        raise click.UsageError("name --member or --account, not both")
+        raise click.UsageError("pass --member or --account, not both")
     owner, slash, name = account.partition("/")
     if account and not (slash and owner and name):
         raise click.UsageError(f"--account {account!r} must be MEMBER/ACCOUNT")
     if not (member or account or symbol):
-        raise click.UsageError("name --member, --account or --symbol")
+        raise click.UsageError("pass --member, --account or --symbol")
     return Restriction(member=member or owner, account=name, symbol=symbol)
 
 

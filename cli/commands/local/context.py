@@ -40,7 +40,7 @@ def list_contexts(app: App) -> None:
 @click.argument("name", default="")
 @with_app
 def show(app: App, name: str) -> None:
-    """Show what a context, or without NAME the settings in force, comes to.
+    """Show the effective settings, or those of the context NAME.
 
     \b
     Examples:
@@ -65,7 +65,7 @@ def show(app: App, name: str) -> None:
 @click.argument("name")
 @with_app
 def use(app: App, name: str) -> None:
-    """Make a context the one that is taken when none is named.
+    """Make a context the default.
 
     \b
     Example:

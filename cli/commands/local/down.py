@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from cli.framework import exit_codes
+from cli.framework.params import Seconds
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, running, stop
 
 WAIT_S = 60.0
@@ -21,12 +22,12 @@ WAIT_S = 60.0
     show_default=True,
     help="Data directory of the exchange.",
 )
-@click.option("--wait", type=click.FloatRange(0), default=WAIT_S, help="Seconds to wait.")
+@click.option("--wait", type=Seconds(0), default=WAIT_S, help="Seconds to wait.")
 def down_command(data: Path, wait: float) -> None:
-    """Stop the exchange that runs on a data directory and wait until it has ended.
+    """Stop the exchange running on a data directory and wait for it to exit.
 
-    What was admitted is answered first; the data stays. Exit status 0 also if none was running:
-    what was wanted is so. Exit status 1 if it did not end in time.
+    Accepted requests are answered first, and the data is kept. Only processes that hold the
+    directory's locks are signalled. Exits with 0 if nothing was running, and 1 on timeout.
 
     \b
     Example:

@@ -1,7 +1,4 @@
-"""`exchange scenario`: runs market stories against the engines, offline.
-
-Room: reading files, printing outcomes, exit status. What a scenario means is `exchange.scenario`.
-"""
+"""`exchange scenario`: run scenario files against the engines, offline."""
 
 from __future__ import annotations
 
@@ -38,19 +35,18 @@ def scenario() -> None:
     show_default=True,
     help="Engine to run; with `both` they must agree byte for byte.",
 )
-@click.option("--rewrite", is_flag=True, help="Replace the expectations by what happened.")
+@click.option("--rewrite", is_flag=True, help="Replace the expectations with the actual results.")
 def run_command(files: tuple[Path, ...], engine: str, rewrite: bool) -> None:
-    """Run scenario FILES and compare what happens with what they expect.
+    """Run scenario FILES and compare the results with their expectations.
 
-    Exit status 0: all hold; 1: a difference, shown as expected against actual with its line; 2: a
-    file is malformed, cannot be read, or needs what this engine version does not have; 70: an
-    engine found its own state broken. With --rewrite a difference is written into the file and no
-    longer counts; read what you commit.
+    Exit status: 0 all passed; 1 a difference, shown with its line; 2 a file is unreadable,
+    malformed or unsupported; 70 an engine invariant failed. --rewrite writes differences into the
+    file instead of failing, so review the change.
 
     \b
     Examples:
       exchange scenario run tests/scenarios/*.txt
-      exchange scenario run --rewrite my_story.txt
+      exchange scenario run --rewrite my_scenario.txt
     """
     names = _engine_names(engine)
     worst = exit_codes.OK

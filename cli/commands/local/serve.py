@@ -1,4 +1,4 @@
-"""`exchange serve`: one node in the foreground, as its configuration file says."""
+"""`exchange serve`: run one node from its configuration file."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 def serve_command(config_path: Path) -> None:
     """Run one node in the foreground until SIGINT or SIGTERM.
 
-    One line on stdout tells the endpoint once the node serves; the log goes to stderr.
+    Prints the endpoint on stdout when ready and logs to stderr.
 
     \b
     Example:

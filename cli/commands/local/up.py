@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from cli.framework import exit_codes
+from cli.framework.params import Whole
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
 from storage.marker import MARKER_FILE
 
@@ -18,18 +19,18 @@ from storage.marker import MARKER_FILE
     type=click.Path(file_okay=False, path_type=Path),
     default=DEFAULT_DATA,
     show_default=True,
-    help="Data directory; made if it is not there.",
+    help="Data directory; created if missing.",
 )
 @click.option(
     "--port",
-    type=click.IntRange(0, 65535),
+    type=Whole(0, 65535),
     default=DEFAULT_PORT,
     show_default=True,
-    help="Port on 127.0.0.1, of a cluster the first one; 0 takes any free ones.",
+    help="First API port on 127.0.0.1; peers use PORT+100 and up. 0 picks free ports.",
 )
 @click.option("--single", is_flag=True, help="One node instead of a cluster of four.")
-@click.option("--detach", is_flag=True, help="Return once the exchange serves.")
-@click.option("--demo", is_flag=True, help="Add a seeded market of several members.")
+@click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
+@click.option("--demo", is_flag=True, help="Run simulated traders.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Seed of --demo.")
 @click.option("--no-demo-setup", is_flag=True, help="Leave a new exchange empty.")
 @click.option("--detached-log", type=click.Path(path_type=Path), hidden=True)
@@ -45,13 +46,13 @@ def up_command(
 ) -> None:
     """Start the exchange on this machine: primary, hot standby, arbiter and dr node.
 
-    Each is a process of its own under DATA/nodes, with a TLS identity for its links to the others.
+    Each runs as a process with its files in DATA/nodes. A node killed by a signal restarts after
+    2 s; one that exits by itself stays down, and its node.log says why.
     With --single it is one node in one process.
 
-    A new one gets a few instruments (ABC, XYZ, BTC-USD) and members (alice, bob, mm1, mm2), with
-    trading open. In the foreground it serves until Ctrl-C. An exchange that already runs on the
-    data directory is left alone: its endpoint is printed, exit status 0. Nodes of it that have
-    stopped are started again.
+    A new exchange gets a few instruments (ABC, XYZ, BTC-USD) and members (alice, bob, mm1, mm2),
+    with trading open. It serves until Ctrl-C. If an exchange already runs on the data directory,
+    this prints its endpoint, restarts its stopped nodes and exits with 0.
 
     \b
     Examples:

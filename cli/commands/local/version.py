@@ -1,4 +1,4 @@
-"""`exctl version`: what runs here and there."""
+"""`exctl version`: client and server versions."""
 
 from __future__ import annotations
 
@@ -11,10 +11,9 @@ from cli.framework.verb import App, Verb, with_app
 @click.command("version", cls=Verb)
 @with_app
 def version(app: App) -> None:
-    """Show this program's version and what is built here, and what the exchange runs.
+    """Show the client's version and native modules, and the primary's version, engine and codec.
 
-    Of a cluster it tells the node that takes orders. Exit status 0 also when no node answers: then
-    only this program's version is known.
+    Exits with 0 even if no node answers.
 
     \b
     Example:

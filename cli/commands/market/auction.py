@@ -10,6 +10,7 @@ import click
 from cli.commands.market.trading_status import follow_status
 from cli.framework import exit_codes
 from cli.framework.output import enum_name, warn
+from cli.framework.params import Whole
 from cli.framework.times import show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
 KINDS = ("opening", "closing", "volatility")
-auction = noun("auction", "Auction calls: start, show, watch, uncross, set.")
+auction = noun("auction", "Run and inspect auctions.")
 
 
 @auction.command("start", cls=Verb)
@@ -26,7 +27,7 @@ auction = noun("auction", "Auction calls: start, show, watch, uncross, set.")
 @request_id_option
 @with_app
 def start(app: App, symbol: str, kind: str, request_id: str | None) -> None:
-    """Begin a call that lasts until it is uncrossed or the schedule moves on.
+    """Start an auction call. It runs until `auction uncross` or the next scheduled step.
 
     \b
     Example:
@@ -46,7 +47,7 @@ def start(app: App, symbol: str, kind: str, request_id: str | None) -> None:
 @click.argument("symbol")
 @with_app
 def show(app: App, symbol: str) -> None:
-    """Show the call of an instrument: phase, end, indicative price, volume and imbalance.
+    """Show an auction's phase, end time, indicative price, volume and imbalance.
 
     \b
     Examples:
@@ -66,14 +67,14 @@ def show(app: App, symbol: str) -> None:
     "--min-closing",
     required=True,
     metavar="QTY",
-    help="Least volume of a closing auction, or of late trades, for a closing price; 0 = any.",
+    help="Minimum volume that sets a closing price; 0 = any.",
 )
 @request_id_option
 @with_app
 def auction_set(app: App, symbol: str, min_closing: str, request_id: str | None) -> None:
-    """Set how much must trade in a closing auction for its price to be the closing price.
+    """Set the minimum volume for the closing auction to determine the closing price.
 
-    Where less does, that is the average of the late trades, as without an auction.
+    Below it, the closing price is the average price of the last trades.
 
     \b
     Example:
@@ -86,17 +87,17 @@ def auction_set(app: App, symbol: str, min_closing: str, request_id: str | None)
         rules = (await client.trading_state(symbol)).rules
         rules.min_closing_qty = quantity_units(min_closing, await client.qty_decimals(symbol))
         told = await client.set_trading_rules(symbol, rules, request_id=request_id)
-        app.output.record(told, {"symbol": symbol, "least closing volume": min_closing})
+        app.output.record(told, {"symbol": symbol, "minimum closing volume": min_closing})
 
     app.run(work)
 
 
 @auction.command("watch", cls=Verb)
 @click.argument("symbols", nargs=-1, required=True, metavar="SYMBOL...")
-@click.option("--limit", type=click.IntRange(1), help="End after so many.")
+@click.option("--limit", type=Whole(1), help="Stop after this many updates.")
 @with_app
 def auction_watch(app: App, symbols: tuple[str, ...], limit: int | None) -> None:
-    """Follow calls: indicative price, volume and imbalance on each change; needs no operator.
+    """Follow indicative price, volume and imbalance. Needs no operator rights.
 
     \b
     Example:
@@ -110,7 +111,7 @@ def auction_watch(app: App, symbols: tuple[str, ...], limit: int | None) -> None
 @request_id_option
 @with_app
 def uncross(app: App, symbol: str, request_id: str | None) -> None:
-    """End the running call now: uncross it and go to the phase that follows it.
+    """Uncross the running auction now and move to the next phase.
 
     \b
     Example:
@@ -134,7 +135,7 @@ def uncross(app: App, symbol: str, request_id: str | None) -> None:
         return True
 
     if not app.run(work):
-        warn(f"WRONG_PHASE: {symbol} is in no auction call")
+        warn(f"WRONG_PHASE: {symbol} is not in an auction call")
         sys.exit(exit_codes.REFUSED)
 
 
@@ -142,13 +143,14 @@ def _cells(told: Any, qty_decimals: int) -> dict[str, object]:
     from exchange.client import decimal_of, decimal_price
 
     side = enum_name(told, "imbalance_side")
+    imbalance = decimal_of(int(told.imbalance_qty or 0), qty_decimals)
     least = told.rules.min_closing_qty
     return {
         "phase": enum_name(told, "phase"),
         "indicative price": decimal_price(told.indicative_px) if told.indicative_px else "none",
-        "indicative volume": told.indicative_volume,
-        "imbalance": f"{side} {told.imbalance_qty}" if side else "none",
+        "indicative volume": decimal_of(int(told.indicative_volume or 0), qty_decimals),
+        "imbalance": f"{side} {imbalance:f}" if side else "none",
         "call ends": show_time(told.call_end_ns),
         "extended": "yes" if told.is_extended else "no",
-        **({"least closing volume": decimal_of(least, qty_decimals)} if least else {}),
+        **({"minimum closing volume": decimal_of(least, qty_decimals)} if least else {}),
     }

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.framework.params import Whole
 from cli.framework.times import LENGTH, show_span
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 from cli.security.weak_settings import warn_of_breaker
@@ -13,21 +14,23 @@ from cli.security.weak_settings import warn_of_breaker
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
-band = noun("band", "Price bands: set, show.")
+band = noun("band", "Manage price bands.")
 
 
 @band.command("set", cls=Verb)
 @click.argument("symbol")
 @click.option(
     "--dynamic-bp",
-    type=click.IntRange(0),
+    type=Whole(0),
     default=1_000,
     show_default=True,
-    help="Around the price of five minutes ago; 0 = no band.",
+    help="Band around the price of --window ago, in basis points; 0 = no band.",
 )
 @click.option("--call", "call_ns", type=LENGTH, help="Length of the volatility call: 5m.")
 @click.option("--window", "window_ns", type=LENGTH, help="Age of the dynamic reference: 5m.")
-@click.option("--random-end", "random_ns", type=LENGTH, help="Longest extension of calls: 30s.")
+@click.option(
+    "--random-end", "random_ns", type=LENGTH, help="Maximum random extension of an auction: 30s."
+)
 @request_id_option
 @with_app
 def band_set(
@@ -39,9 +42,10 @@ def band_set(
     random_ns: int | None,
     request_id: str | None,
 ) -> None:
-    """Set the dynamic band: a trade beyond it starts a volatility call instead.
+    """Set the dynamic band. An order that would trade outside it starts a volatility auction.
 
-    Lengths that are not named stay. The static band: exctl instrument update --static-band-bp.
+    Durations that are not given stay as they are. For the static band, use `exctl instrument update
+    --static-band-bp`.
 
     \b
     Examples:
@@ -69,7 +73,7 @@ def band_set(
 @click.argument("symbol")
 @with_app
 def band_show(app: App, symbol: str) -> None:
-    """Show the bands of an instrument and the lengths of its calls.
+    """Show an instrument's price bands and auction durations.
 
     \b
     Example:

@@ -16,15 +16,20 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
 SCOPES = ("none", "instrument", "market")
-breaker = noun("breaker", "Circuit breakers: set, index, status.")
+breaker = noun("breaker", "Manage circuit breakers.")
 
 
 @breaker.command("set", cls=Verb)
 @click.argument("symbol")
 @click.argument("scope", type=click.Choice(SCOPES))
-@click.option("--levels-bp", help="Three, rising; else they stay (700,1300,2000 at first).")
+@click.option("--levels-bp", help="Three ascending declines; initially 700,1300,2000.")
 @click.option("--halt", "halt_ns", type=LENGTH, help="Length of a halt of levels 1 and 2: 15m.")
-@click.option("--cutoff", "cutoff_ns", type=LENGTH, help="No such halt so long before the close.")
+@click.option(
+    "--cutoff",
+    "cutoff_ns",
+    type=LENGTH,
+    help="Period before the close in which levels 1 and 2 do not halt.",
+)
 @request_id_option
 @with_app
 def breaker_set(
@@ -36,10 +41,9 @@ def breaker_set(
     cutoff_ns: int | None,
     request_id: str | None,
 ) -> None:
-    """Set what a decline of an instrument halts; `market` makes it the index, which nobody trades.
+    """Configure a circuit breaker. Scope `market` makes SYMBOL the untraded market index.
 
-    The cutoff counts back from the next scheduled step of the instrument itself, so an index needs
-    the schedule of its market.
+    The cutoff uses the instrument's own schedule, so give an index the schedule of its market.
 
     \b
     Examples:
@@ -95,7 +99,7 @@ def breaker_index(app: App, symbol: str, value: str, request_id: str | None) -> 
 @click.argument("symbol", default="")
 @with_app
 def breaker_status(app: App, symbol: str) -> None:
-    """Show the breaker of one instrument, or all that are set or halt something now.
+    """Show one instrument's circuit breaker, or all that are configured or tripped.
 
     \b
     Examples:

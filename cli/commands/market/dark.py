@@ -8,6 +8,7 @@ import click
 
 from cli.framework.confirm import confirm
 from cli.framework.output import enum_name
+from cli.framework.params import Whole
 from cli.framework.times import LENGTH, show_span, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 
@@ -20,19 +21,21 @@ if TYPE_CHECKING:
         SubscribeIndicationsResponse,
     )
 
-dark = noun("dark", "Dark midpoint books: rules, indications.")
-rules = noun("rules", "Rules of a dark book: set, show.")
+dark = noun("dark", "Manage dark midpoint books.")
+rules = noun("rules", "Set and show a dark book's rules.")
 dark.add_command(rules)
 
 
 @rules.command("set", cls=Verb)
 @click.argument("symbol")
-@click.option("--min-block", metavar="QTY", help="Smallest order; 10000 base units at first.")
-@click.option("--continuous/--no-continuous", default=None, help="Match whenever orders meet.")
-@click.option("--cross-every", type=LENGTH, help="Hold crossing sessions so often: 15m.")
+@click.option(
+    "--min-block", metavar="QTY", help="Minimum order size; initially 10000 smallest units."
+)
+@click.option("--continuous/--no-continuous", default=None, help="Match continuously.")
+@click.option("--cross-every", type=LENGTH, help="Interval between crossing sessions: 15m.")
 @click.option("--no-cross", is_flag=True, help="Hold no crossing sessions.")
-@click.option("--show-side/--hide-side", default=None, help="Whether indications tell the side.")
-@click.option("--close", is_flag=True, help="Take no dark orders; what rests is canceled.")
+@click.option("--show-side/--hide-side", default=None, help="Whether indications show the side.")
+@click.option("--close", is_flag=True, help="Close the dark book and cancel its orders.")
 @yes_option
 @request_id_option
 @with_app
@@ -49,7 +52,7 @@ def rules_set(
     yes: bool,
     request_id: str | None,
 ) -> None:
-    """Open the dark book of an instrument, or change its rules; what is not named stays.
+    """Open an instrument's dark book or change its rules. Other rules stay as they are.
 
     \b
     Examples:
@@ -93,7 +96,7 @@ def rules_set(
 @click.argument("symbol")
 @with_app
 def rules_show(app: App, symbol: str) -> None:
-    """Show the rules of a dark book, its next crossing session and the indications that stand.
+    """Show a dark book's rules, next crossing session and current indications.
 
     \b
     Example:
@@ -117,12 +120,12 @@ def rules_show(app: App, symbol: str) -> None:
 
 @dark.command("indications", cls=Verb)
 @click.argument("symbol", default="")
-@click.option("--limit", type=click.IntRange(1), help="End after so many messages.")
+@click.option("--limit", type=Whole(1), help="Stop after this many updates.")
 @with_app
 def indications(app: App, symbol: str, limit: int | None) -> None:
-    """Follow indications of interest and crossing sessions, of all instruments if none is named.
+    """Follow indications of interest and crossing sessions, by default of all instruments.
 
-    The first message tells what stands; then each line is news, until Ctrl-C.
+    The first message is a snapshot and the rest are updates.
 
     \b
     Examples:
@@ -180,5 +183,5 @@ async def _cells(client: AsyncClient, symbol: str, told: DarkRules) -> dict[str,
         "smallest block": f"{block:f}",
         "continuous": "yes" if told.is_continuous else "no",
         "crossing sessions": f"every {show_span(interval)}" if interval else "none",
-        "indications tell the side": "yes" if told.shows_side else "no",
+        "indications show the side": "yes" if told.shows_side else "no",
     }

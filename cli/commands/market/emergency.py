@@ -14,7 +14,7 @@ from cli.framework.verb import (
     yes_option,
 )
 
-emergency = noun("emergency", "Emergency: close.")
+emergency = noun("emergency", "Close the market in an emergency.")
 
 
 @emergency.command("close", cls=Verb)
@@ -23,9 +23,9 @@ emergency = noun("emergency", "Emergency: close.")
 @request_id_option
 @with_app
 def close(app: App, reason: str, yes: bool, request_id: str | None) -> None:
-    """Reject all, cancel all, end all sessions, close the market, dump the state.
+    """Reject new orders, cancel all orders, end all sessions, close and dump the state.
 
-    To open again: `exctl kill release --market`, then `exctl session open`.
+    To reopen, run `exctl kill release --market` and then `exctl session open`.
 
     \b
     Example:

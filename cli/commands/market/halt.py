@@ -16,8 +16,10 @@ if TYPE_CHECKING:
     from exchange.model.enums import AssetClass
 
 CLASSES = ("equity", "bond", "future", "option", "crypto")
-class_option = click.option("--asset-class", type=click.Choice(CLASSES), help="All of a class.")
-market_option = click.option("--market", is_flag=True, help="Everything.")
+class_option = click.option(
+    "--asset-class", type=click.Choice(CLASSES), help="All instruments of this class."
+)
+market_option = click.option("--market", is_flag=True, help="The whole market.")
 
 
 @click.command("halt", cls=Verb)
@@ -71,7 +73,7 @@ def halt(
 @click.argument("symbol", default="")
 @class_option
 @market_option
-@click.option("--direct", is_flag=True, help="Without an auction first.")
+@click.option("--direct", is_flag=True, help="Skip the reopening auction.")
 @reason_option
 @yes_option
 @request_id_option
@@ -88,8 +90,8 @@ def resume(
 ) -> None:
     """Resume an instrument, an asset class or the market.
 
-    Halts of wider scopes end too; an instrument that was also halted by itself stays halted when
-    the market resumes.
+    This also lifts wider halts from the named instruments. Resuming the market does not lift an
+    instrument's own halt.
 
     \b
     Examples:

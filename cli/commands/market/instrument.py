@@ -1,4 +1,4 @@
-"""`exctl instrument`: what can be traded."""
+"""`exctl instrument`: list instruments and change their terms."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import click
 
 from cli.framework.confirm import confirm
 from cli.framework.output import enum_name
+from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.verb import (
     App,
     Verb,
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
 
-instrument = noun("instrument", "What can be traded: add, list, show, split, update.")
+instrument = noun("instrument", "Manage instruments.")
 
 CLASSES = ("equity", "bond", "future", "option", "crypto")
 STP_MODES = (
@@ -35,27 +36,46 @@ STP_MODES = (
     "cancel_both",
     "decrement_and_cancel",
 )
+QUANTITIES = ("lot_size", "min_order_qty", "max_order_qty")
 PRICES = ("tick_size", "reference_price")
 
 
 def term_options(function: Callable[..., Any]) -> Callable[..., Any]:
     """Terms of an instrument that can be changed later."""
-    base = click.IntRange(0)
-    for option in (
-        click.option(
-            "--tick-size", "--tick", "tick_size", help="Smallest price step, in the quote currency."
-        ),
-        click.option(
-            "--lot-size", "--lot", "lot_size", type=base, help="Smallest quantity step, base units."
-        ),
-        click.option("--qty-decimals", type=click.IntRange(0, 9), help="Decimals of quantities."),
-        click.option("--min-order-qty", type=base, help="Base units."),
-        click.option("--max-order-qty", type=base, help="Base units."),
-        click.option("--max-order-notional", type=base, help="1e-9 quote x base units; 0 = none."),
-        click.option("--reference-price", help="Previous close, in the quote currency."),
-        click.option("--static-band-bp", type=base, help="Band around it, basis points; 0 = none."),
-        click.option("--contract-multiplier", type=click.IntRange(1)),
-        click.option("--stp-default", type=click.Choice(STP_MODES), help="Self-trade prevention."),
+    for option in reversed(
+        (
+            click.option(
+                "--tick-size",
+                "--tick",
+                "tick_size",
+                help="Smallest price step, in the quote currency.",
+            ),
+            click.option(
+                "--lot-size", "--lot", "lot_size", type=NUMBER, help="Quantity step [units]."
+            ),
+            click.option(
+                "--qty-decimals",
+                type=Whole(0, 9),
+                help="Decimals of quantities. Default: those of --lot-size.",
+            ),
+            click.option("--min-order-qty", type=NUMBER, help="Minimum order quantity [units]."),
+            click.option("--max-order-qty", type=NUMBER, help="Maximum order quantity [units]."),
+            click.option(
+                "--max-order-notional", type=NUMBER, help="Maximum order value [units]; 0 = none."
+            ),
+            click.option("--reference-price", help="Previous close, in the quote currency."),
+            click.option(
+                "--static-band-bp",
+                type=Whole(0),
+                help="Static band around the reference price; 0 = none.",
+            ),
+            click.option(
+                "--contract-multiplier", type=Whole(1), help="Value of one point per contract."
+            ),
+            click.option(
+                "--stp-default", type=click.Choice(STP_MODES), help="Self-trade prevention."
+            ),
+        )
     ):
         function = option(function)
     return function
@@ -64,9 +84,10 @@ def term_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @instrument.command("add", cls=Verb)
 @click.argument("symbol")
 @click.option("--asset-class", type=click.Choice(CLASSES), default="equity", show_default=True)
-@click.option("--currency", default="USD", show_default=True, help="Quote currency.")
+@click.option("--currency", type=CODE, default="USD", show_default=True, help="Quote currency.")
 @click.option(
     "--mic",
+    type=CODE,
     default="XXXX",
     show_default=True,
     help='Market identifier code, 4 characters; XXXX is ISO 10383\'s "no market".',
@@ -90,14 +111,17 @@ def add(
     Examples:
       exctl instrument add ABC --tick-size 0.01
       exctl instrument add ABC --asset-class equity --currency EUR --mic XLOC --tick-size 0.01
-      exctl instrument add BTC-USD --asset-class crypto --currency USD --mic XLOC \
-          --tick-size 0.01 --lot-size 1000 --qty-decimals 8
+      exctl instrument add BTC-USD --asset-class crypto --currency USD --mic XLOC \\
+          --tick-size 0.01 --lot-size 0.00001 --qty-decimals 8
     """
     from exchange.client import instrument as new_instrument
+    from exchange.client.decimals import decimal_places
 
     if terms["tick_size"] is None:
         raise click.UsageError("--tick-size is required")
     given = _given(terms)
+    given.setdefault("qty_decimals", decimal_places(given.get("lot_size", "1")))
+    given |= _in_units(app, given, symbol, currency, given["qty_decimals"])
     new = new_instrument(symbol, asset_class, currency=currency, mic=mic, **given)
     told = app.run(lambda client: client.create_instrument(new, request_id=request_id))
     _show(app, told.instrument)
@@ -106,20 +130,20 @@ def add(
 
 @instrument.command("update", cls=Verb)
 @click.argument("symbol")
-@click.option("--currency", help="Quote currency.")
-@click.option("--mic", help="Market identifier code.")
+@click.option("--currency", type=CODE, help="Quote currency.")
+@click.option("--mic", type=CODE, help="Market identifier code.")
 @click.option("--status", type=click.Choice(["active", "retired"]), help="Retired is final.")
 @term_options
 @yes_option
 @request_id_option
 @with_app
 def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms: Any) -> None:
-    """Change what is given. Tick size, lot size and decimals only while no order is open.
+    """Change an instrument's terms. Lot size and decimals need an empty book.
 
-    Retiring is final and cancels the open orders, so it asks first. It settles a future: at the
-    reference price given with it, else at the closing price.
+    Retiring is permanent, cancels open orders and asks for confirmation. It settles a future at
+    --reference-price, or else at the closing price.
 
-    A reference price that is set after trading, before the day ends, is the closing price of it.
+    A reference price set between the close and the end of the day becomes the closing price.
 
     \b
     Examples:
@@ -133,8 +157,11 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
 
     given = _given(terms)
     if not given:
-        raise click.UsageError("nothing to change; `--help` lists what can be")
+        raise click.UsageError("nothing to change; see --help for the options")
     fields = sorted(given)
+    current = app.run(lambda client: client.get_instrument(symbol))
+    decimals = given.get("qty_decimals", current.qty_decimals)
+    given |= _in_units(app, given, symbol, given.get("currency", current.currency), decimals)
     given.update({name: price_units(given[name]) for name in PRICES if name in given})
     if "max_order_notional" in given:
         given["max_order_notional"] = str(given["max_order_notional"])
@@ -161,9 +188,9 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
 def split(
     app: App, symbol: str, ratio: str, reason: str, yes: bool, request_id: str | None
 ) -> None:
-    """Split a closed instrument: RATIO is new:old, 2:1 doubles its shares, 1:10 leaves a tenth.
+    """Split a closed instrument. RATIO is new:old, so 2:1 doubles the shares.
 
-    Its open orders are canceled, positions and prices are counted anew, fractions are paid out.
+    Open orders are canceled, positions and prices are adjusted, and fractions are paid in cash.
 
     \b
     Examples:
@@ -242,6 +269,21 @@ def _judge_band(app: App, changed: Instrument) -> None:
     warn_of_margin([changed], settings.account_limits)
 
 
+def _in_units(
+    app: App, given: dict[str, Any], symbol: str, currency: str, qty_decimals: int
+) -> dict[str, int]:
+    """The options that depend on --units, as the API counts them."""
+    from exchange.model.units import PRICE_DECIMALS
+
+    scales = dict.fromkeys(QUANTITIES, (qty_decimals, symbol))
+    scales["max_order_notional"] = (PRICE_DECIMALS + qty_decimals, currency)
+    return {
+        name: app.units.read(given[name], decimals, "--" + name.replace("_", "-"), unit)
+        for name, (decimals, unit) in scales.items()
+        if name in given
+    }
+
+
 def _given(terms: dict[str, Any]) -> dict[str, Any]:
     from exchange.model.enums import StpMode
 
@@ -264,6 +306,8 @@ def _qty(row: Instrument, units: int) -> Decimal:
 
 
 def _show(app: App, row: Instrument) -> None:
+    from exchange.client.decimals import max_order_value
+
     cells: dict[str, object] = {
         "symbol": row.symbol,
         "id": row.instrument_id,
@@ -277,7 +321,7 @@ def _show(app: App, row: Instrument) -> None:
         "qty decimals": row.qty_decimals,
         "min order qty": _qty(row, row.min_order_qty),
         "max order qty": _qty(row, row.max_order_qty),
-        "max order notional": row.max_order_notional,
+        "max order notional": max_order_value(row),
         "reference price": _price(row.reference_price),
         "static band bp": row.static_band_bp,
         "multiplier": row.contract_multiplier,

@@ -14,6 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import enum_name, warn
 from cli.framework.times import LENGTH, MOMENT, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
+from exchange.model.spelling import suggestion
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -36,7 +37,7 @@ SOON_NS = 1_000_000_000
 """A day end lies in the future of the log when its command gets there."""
 
 phase_argument = click.argument("phase", type=click.Choice(PHASES, case_sensitive=False))
-phase = noun("phase", "Trading phases: set, show, wait; end-day.")
+phase = noun("phase", "Manage trading phases and end the day.")
 
 
 @phase.command("set", cls=Verb)
@@ -46,9 +47,9 @@ phase = noun("phase", "Trading phases: set, show, wait; end-day.")
 @request_id_option
 @with_app
 def phase_set(app: App, symbol: str, phase: str, yes: bool, request_id: str | None) -> None:
-    """Move an instrument to a phase; leaving an auction call uncrosses it.
+    """Move an instrument to a phase. Leaving an auction call uncrosses it.
 
-    Closing ends the orders of the day, so it asks first.
+    Closing expires day orders, so it asks for confirmation.
 
     \b
     Examples:
@@ -80,7 +81,7 @@ def phase_set(app: App, symbol: str, phase: str, yes: bool, request_id: str | No
 @click.argument("symbols", nargs=-1, metavar="[SYMBOL]...")
 @with_app
 def phase_show(app: App, symbols: tuple[str, ...]) -> None:
-    """Show the phase of instruments, of all if none is named.
+    """Show trading phases, by default of all instruments.
 
     \b
     Examples:
@@ -90,7 +91,9 @@ def phase_show(app: App, symbols: tuple[str, ...]) -> None:
     found = app.run(lambda client: client.list_instruments())
     unknown = set(symbols) - {row.symbol for row in found}
     if unknown:
-        warn(f"UNKNOWN_SYMBOL: there is no instrument {', '.join(map(repr, sorted(unknown)))}")
+        names = ", ".join(map(repr, sorted(unknown)))
+        hint = suggestion(min(unknown), (row.symbol for row in found))
+        warn(f"UNKNOWN_SYMBOL: there is no instrument {names}{hint}")
         sys.exit(exit_codes.REFUSED)
     rows = [row for row in found if not symbols or row.symbol in symbols]
     app.output.rows(
@@ -108,12 +111,14 @@ def phase_show(app: App, symbols: tuple[str, ...]) -> None:
 @phase.command("wait", cls=Verb)
 @click.argument("symbol")
 @phase_argument
-@click.option("--for", "span_ns", type=LENGTH, default="60s", show_default=True, help="At most.")
+@click.option(
+    "--for", "span_ns", type=LENGTH, default="60s", show_default=True, help="Maximum wait."
+)
 @with_app
 def phase_wait(app: App, symbol: str, phase: str, span_ns: int) -> None:
-    """Wait until an instrument is in a phase. Exit status 1 if it is not in time.
+    """Wait until an instrument reaches a phase.
 
-    Where nobody answers meanwhile it goes on asking, and ends with 3 if that is so to the end.
+    Exits with 1 on timeout, or with 3 if the exchange is still unreachable by then.
 
     \b
     Example:
@@ -153,15 +158,17 @@ def phase_wait(app: App, symbol: str, phase: str, span_ns: int) -> None:
 
 
 @phase.command("end-day", cls=Verb)
-@click.option("--at", "at_ns", type=MOMENT, show_default="a second from now", help="When.")
+@click.option(
+    "--at", "at_ns", type=MOMENT, show_default="a second from now", help="When the day ends."
+)
 @yes_option
 @request_id_option
 @with_app
 def end_day(app: App, at_ns: int | None, yes: bool, request_id: str | None) -> None:
-    """End the trading day of the whole market without closing anything (trading round the clock).
+    """End the trading day without closing the market, for 24/7 trading.
 
-    Orders of the day expire and closing prices become reference prices. Day ends that are
-    scheduled already stay. `exctl session close` ends the day too, and closes all instruments.
+    Day orders expire and closing prices become reference prices. Scheduled day ends are kept. To
+    close the instruments as well, use `exctl session close`.
 
     \b
     Examples:

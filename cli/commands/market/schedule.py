@@ -1,7 +1,4 @@
-"""`exctl schedule`: trading schedules, made from calendars and set on the exchange (RULEBOOK R2).
-
-Room: the verbs. What a calendar, a template and a file are is `exchange.schedule`'s.
-"""
+"""`exctl schedule`: generate and load trading schedules (RULEBOOK R2)."""
 
 from __future__ import annotations
 
@@ -36,7 +33,7 @@ CLOCK = click.DateTime(["%H:%M", "%H:%M:%S"])
 SUFFIX = ".days"  # of the request id of the day ends, the second of two commands
 REQUEST_ID_MAX = 36
 
-schedule = noun("schedule", "Trading schedules: generate, set, show, list, clear.")
+schedule = noun("schedule", "Manage trading schedules.")
 no_day_ends_option = click.option(
     "--no-day-ends", is_flag=True, help="Leave the day ends of the market as they are."
 )
@@ -46,24 +43,42 @@ no_day_ends_option = click.option(
 @click.option("--calendar", default="", help="XNYS, XFRA ...; 24/7 for crypto.")
 @click.option("--from", "first", type=DAY, required=True, help="First day, YYYY-MM-DD.")
 @click.option("--to", "last", type=DAY, required=True, help="Last day, included.")
-@click.option("--template", type=click.Choice(TEMPLATES), help="Default: equity, with 24/7 crypto.")
-@click.option("--symbol", default="", help="Whose schedule it is; else")
-@click.option("--asset-class", type=click.Choice(CLASSES), help="of a class; else of all.")
-@click.option("--zone", help="Of the day end and the times in the file; the calendar's.")
-@click.option("--day-end", type=CLOCK, help="Local HH:MM; else with the last step, crypto 00:00.")
-@click.option("--pre-open", "pre_open_ns", type=LENGTH, help="Begin of PRE_OPEN before the open.")
-@click.option("--opening-call", "opening_call_ns", type=LENGTH, help="0s = no opening auction.")
-@click.option("--closing-call", "closing_call_ns", type=LENGTH, help="0s = no closing auction.")
-@click.option("--post-close", "post_close_ns", type=LENGTH, help="From the close to CLOSED.")
-@click.option("--midday-close", is_flag=True, help="A midday break may end orders of the day.")
+@click.option(
+    "--template", type=click.Choice(TEMPLATES), help="Default: equity, or crypto for 24/7."
+)
+@click.option("--symbol", default="", help="Only for this instrument.")
+@click.option("--asset-class", type=click.Choice(CLASSES), help="Only for this asset class.")
+@click.option("--zone", help="Time zone. Default: the calendar's.")
+@click.option(
+    "--day-end", type=CLOCK, help="Local end of day. Default: the last step, or 00:00 for crypto."
+)
+@click.option(
+    "--pre-open", "pre_open_ns", type=LENGTH, help="How long before the open the pre-open starts."
+)
+@click.option(
+    "--opening-call",
+    "opening_call_ns",
+    type=LENGTH,
+    help="Length of the opening auction; 0s = none.",
+)
+@click.option(
+    "--closing-call",
+    "closing_call_ns",
+    type=LENGTH,
+    help="Length of the closing auction; 0s = none.",
+)
+@click.option("--post-close", "post_close_ns", type=LENGTH, help="Length of the post-close phase.")
+@click.option(
+    "--midday-close", is_flag=True, help="Close for a midday break, which expires day orders."
+)
 @no_day_ends_option
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="*.toml or *.json.")
 @with_app
 def generate(app: App, /, out: Path | None, **asked: Any) -> None:
-    """Make a schedule from a calendar, as a file to read, change and `schedule set`.
+    """Generate a schedule file from a trading calendar, for `schedule set`.
 
-    Without --out it is printed: TOML, or with -o json JSON. Calendars other than 24/7 need the
-    extra lockstep-exchange[calendar].
+    Without --out it prints TOML, or JSON with -o json. Calendars other than 24/7 need the extra
+    lockstep-exchange[calendar].
 
     \b
     Examples:
@@ -77,12 +92,12 @@ def generate(app: App, /, out: Path | None, **asked: Any) -> None:
     from exchange.schedule.faults import ScheduleFault
 
     if asked["symbol"] and asked["asset_class"]:
-        raise click.UsageError("name --symbol or --asset-class, not both")
+        raise click.UsageError("pass --symbol or --asset-class, not both")
     try:
         document = _generated(asked)
     except ScheduleFault as fault:
         raise click.UsageError(str(fault)) from fault
-    form = JSON if (out.suffix == ".json" if out else not app.output.is_table) else TOML
+    form = JSON if (out.suffix.lower() == ".json" if out else not app.output.is_table) else TOML
     text = write_document(document, form)
     if out is None:
         click.echo(text, nl=False)
@@ -105,7 +120,7 @@ def _generated(asked: dict[str, Any]) -> Document:
 
     calendar = asked["calendar"] or (ALWAYS if asked["template"] == CRYPTO else "")
     if not calendar:
-        raise click.UsageError("name --calendar")
+        raise click.UsageError("pass --calendar")
     template = asked["template"] or (CRYPTO if calendar == ALWAYS else "equity")
     first, last = asked["first"].date(), asked["last"].date()
     found = read_sessions(calendar, first, last)
@@ -149,14 +164,18 @@ def _refuse_lengths(asked: dict[str, Any]) -> None:
 @schedule.command("set", cls=Verb)
 @click.argument("file", required=False, type=click.Path(allow_dash=True, dir_okay=False))
 @click.option(
-    "--step", "steps", multiple=True, metavar="TIME=PHASE[:CALL]", help="Instead of FILE; rising."
+    "--step",
+    "steps",
+    multiple=True,
+    metavar="TIME=PHASE[:CALL]",
+    help="A step, instead of FILE; repeat in time order.",
 )
 @click.option("--symbol", default="", help="For this instrument, whatever the file says.")
 @class_option
 @market_option
-@click.option("--skip-past", is_flag=True, help="Leave out what lies in the past.")
+@click.option("--skip-past", is_flag=True, help="Skip steps that are in the past.")
 @no_day_ends_option
-@click.option("--dry-run", is_flag=True, help="Judge it against the exchange, send nothing.")
+@click.option("--dry-run", is_flag=True, help="Validate without changing anything.")
 @yes_option
 @request_id_option
 @with_app
@@ -170,11 +189,11 @@ def schedule_set(
     request_id: str | None,
     **asked: Any,
 ) -> None:
-    """Replace what is to come of a schedule, and the day ends that the file has.
+    """Replace the future steps of a schedule, and the day ends if the file has them.
 
-    FILE is TOML or JSON as `schedule generate` writes it, or - for stdin. A TIME has a zone or an
-    offset, or is +10m from now. What overlaps, lies in the past or cannot follow is refused, by the
-    exchange and before it; of two commands, the day ends are sent second.
+    FILE is TOML or JSON as `schedule generate` writes it, or - for stdin. TIME needs a zone or an
+    offset, or is relative (+10m). Overlapping steps, past steps and invalid phase transitions are
+    refused. Day ends are sent after the steps, as a second command.
 
     \b
     Examples:
@@ -224,7 +243,7 @@ async def _judge(client: AsyncClient, loaded: Loaded, now_ns: int) -> Met:
         listed = await _listed(client)
         symbols = [row.symbol for row in listed if loaded.is_for(enum_name(row, "asset_class"))]
     if not symbols:
-        warn(f"NO_INSTRUMENT: {loaded.scope_name} has none that a schedule could be for")
+        warn(f"NO_INSTRUMENT: {loaded.scope_name} has no active instruments")
         sys.exit(exit_codes.REFUSED)
     found = await trading_states(client, symbols)
     states = [state for _, state in found]
@@ -255,7 +274,7 @@ async def _send(client: AsyncClient, loaded: Loaded, request_id: str | None) -> 
 @zone_option
 @with_app
 def schedule_show(app: App, symbol: str, zone: tzinfo) -> None:
-    """Show the steps to come of an instrument, and the day ends of the market.
+    """Show an instrument's scheduled steps and the market's day ends.
 
     \b
     Examples:
@@ -278,14 +297,16 @@ def schedule_show(app: App, symbol: str, zone: tzinfo) -> None:
 
 
 @schedule.command("list", cls=Verb)
-@click.option("--ends-within", "span_ns", type=LENGTH, help="Only those that end so soon.")
+@click.option(
+    "--ends-within", "span_ns", type=LENGTH, help="Only schedules that end within this time."
+)
 @zone_option
 @with_app
 def schedule_list(app: App, span_ns: int | None, zone: tzinfo) -> None:
-    """Show how far the schedule of each instrument reaches: after its end nothing opens by itself.
+    """Show when each instrument's schedule runs out. After that it no longer opens by itself.
 
-    With --ends-within the exit status is 5 if there are any, for a check at night. An instrument
-    that is closed and has no step to come is one of them.
+    For a nightly check, --ends-within exits with 5 if any schedule ends that soon or a closed
+    instrument has none.
 
     \b
     Examples:
@@ -325,7 +346,7 @@ def schedule_list(app: App, span_ns: int | None, zone: tzinfo) -> None:
 @click.argument("symbol", default="")
 @class_option
 @market_option
-@click.option("--day-ends", is_flag=True, help="The day ends of the market too.")
+@click.option("--day-ends", is_flag=True, help="Also remove the market's day ends.")
 @yes_option
 @request_id_option
 @with_app
@@ -338,7 +359,7 @@ def schedule_clear(
     yes: bool,
     request_id: str | None,
 ) -> None:
-    """Drop the schedule of an instrument, a class or the market: phases then change by hand only.
+    """Remove the schedule of an instrument, an asset class or the market.
 
     \b
     Examples:

@@ -1,8 +1,4 @@
-"""What `exctl schedule set` was given, ready to be judged and sent.
-
-Room: reading a file or `--step`, the scope, what is left out, and refusals as exit statuses: a file
-that cannot be read as a schedule is usage, one that the exchange would refuse is refused.
-"""
+"""Read and validate the input of `exctl schedule set`."""
 
 from __future__ import annotations
 
@@ -45,7 +41,7 @@ def steps_of(texts: tuple[str, ...]) -> Document:
     for text in texts:
         at, equals, rest = text.rpartition("=")
         if not equals:
-            raise click.UsageError(f"--step {text!r} is no TIME=PHASE or TIME=PHASE:CALL")
+            raise click.UsageError(f"--step {text!r} must be TIME=PHASE or TIME=PHASE:CALL")
         phase, _, call = rest.partition(":")
         steps.append(Step(at, phase, call))
     return Document(FORMAT, steps=steps)
@@ -90,10 +86,12 @@ class Loaded:
 
             scope = (symbol, AssetClass[kind.upper()] if kind else None)
         elif scope == ("", None) and not document.calendar:
-            raise click.UsageError("whose schedule is it? --symbol, --asset-class or --market")
+            raise click.UsageError(
+                "the schedule has no scope; pass --symbol, --asset-class or --market"
+            )
         plan = still_to_come(whole, now_ns) if asked["skip_past"] else whole
         if whole.steps and not plan.steps and not plan.day_ends_ns:
-            raise click.UsageError("all of it lies in the past")
+            raise click.UsageError("every step is in the past")
         kept = document.day_ends is not None and not asked["no_day_ends"]
         return cls(document, whole, plan, plan.day_ends_ns if kept else None, *scope)
 
@@ -153,7 +151,7 @@ class Loaded:
                 at = show_moment(missed.ts_ns, self.document.local_zone())
                 way = Phase.CONTINUOUS if phase == Phase.CLOSED else Phase.CLOSED
                 told += (
-                    f": the step to {step} at {at} would be passed over, as it cannot follow. "
+                    f": the step to {step} at {at} would be skipped as an invalid transition. "
                     f"Before it: exctl phase set {names[0]} {way.name.lower()}"
                 )
             found.append(told)

@@ -13,7 +13,7 @@ from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
-session = noun("session", "The trading session: open, close.")
+session = noun("session", "Open and close trading.")
 
 
 @session.command("open", cls=Verb)
@@ -21,7 +21,7 @@ session = noun("session", "The trading session: open, close.")
 @request_id_option
 @with_app
 def open_session(app: App, symbol: str, request_id: str | None) -> None:
-    """Open trading of one instrument, or of all that are closed.
+    """Open one instrument, or all closed instruments.
 
     \b
     Examples:
@@ -42,7 +42,7 @@ def open_session(app: App, symbol: str, request_id: str | None) -> None:
 @request_id_option
 @with_app
 def close_session(app: App, symbol: str, yes: bool, request_id: str | None) -> None:
-    """Close trading of one instrument; without SYMBOL of the market, which ends the trading day.
+    """Close one instrument. Without SYMBOL, close the market and end the trading day.
 
     \b
     Examples:

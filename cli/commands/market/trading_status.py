@@ -1,4 +1,4 @@
-"""Trading status and notices in words, and a stream of them, for `book`, `watch` and `auction`."""
+"""Format and follow trading status for `book`, `watch` and `auction`."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _notice_words(row: TradingNotice, qty_decimals: int) -> str:
             return f"uncrossed {_at(row.uncross.volume, row.uncross.price, qty_decimals)}"
         case "extension":
             if not row.extension.price:
-                return "call extended, another node took the lead"
+                return "call extended after a failover"
             return f"call extended, it would uncross at {decimal_price(row.extension.price):f}"
         case "volatility":
             return f"volatility interruption at {decimal_price(row.volatility.price):f}"

@@ -1,4 +1,4 @@
-"""`exctl cluster`: who leads, who is kept out, what one copy of the log may do."""
+"""`exctl cluster`: leadership, fencing and the single-copy policy."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ SETTLE_S = 3.0
 WAIT_POLL_S = 0.5
 MODES = ("spare", "continue", "pause")
 
-cluster = noun("cluster", "Who leads and who is kept out: status, wait, transfer, fence ...")
+cluster = noun("cluster", "Manage leadership and fencing.")
 
 
 @cluster.command("status", cls=Verb)
 @wide_option
 @with_app
 def status(app: App, wide: bool) -> None:
-    """Show the register: primary, epoch, in-sync set, fenced nodes, and then the nodes.
+    """Show the primary, epoch, in-sync set, fenced nodes and each node's status.
 
     \b
     Example:
@@ -45,12 +45,14 @@ def status(app: App, wide: bool) -> None:
 
 
 @cluster.command("wait", cls=Verb)
-@click.option("--for", "span_ns", type=LENGTH, default="5m", show_default=True, help="At most.")
+@click.option(
+    "--for", "span_ns", type=LENGTH, default="5m", show_default=True, help="Maximum wait."
+)
 @with_app
 def wait(app: App, span_ns: int) -> None:
-    """Wait until every node answers and all data nodes are in sync: then the next may be stopped.
+    """Wait until all nodes answer and all data nodes are in sync, so that one can be stopped.
 
-    Fenced nodes do not count, nor do alarms of other things. Exit status 5 if it is not so in time.
+    Fenced nodes and unrelated alarms are ignored. Exits with 5 on timeout.
 
     \b
     Example:
@@ -80,9 +82,9 @@ def wait(app: App, span_ns: int) -> None:
 @reason_option
 @with_app
 def transfer(app: App, node: str, dry_run: bool, reason: str) -> None:
-    """Hand leadership to NODE, or to the first other member in sync (planned switch).
+    """Transfer leadership to NODE, by default the first in-sync standby.
 
-    Nothing acknowledged is lost and clients go on; orders wait for some tenths of a second.
+    No acknowledged order is lost. Orders pause for a few tenths of a second.
 
     \b
     Example:
@@ -116,7 +118,7 @@ def fence(app: App, node: str, reason: str, yes: bool) -> None:
 @reason_option
 @with_app
 def unfence(app: App, node: str, reason: str) -> None:
-    """Let NODE in again: it catches up, proves its digest and joins the in-sync set.
+    """Unfence NODE. It catches up, verifies its digest and rejoins the in-sync set.
 
     \b
     Example:
@@ -126,21 +128,21 @@ def unfence(app: App, node: str, reason: str) -> None:
 
 
 @cluster.command("degrade", cls=Verb)
-@click.option("--accept-single-copy", is_flag=True, help="Must be given: see below.")
+@click.option("--accept-single-copy", is_flag=True, help="Required: accept the risk of data loss.")
 @reason_option
 @yes_option
 @with_app
 def degrade(app: App, accept_single_copy: bool, reason: str, yes: bool) -> None:
-    """Go on with one copy of the log, after a pause (mode pause).
+    """Resume a paused cluster with only one copy of the log.
 
-    From then on the loss of one disk loses acknowledged orders, until a second copy is in sync.
+    Until a second copy is in sync, losing that disk loses acknowledged orders.
 
     \b
     Example:
       exctl cluster degrade --accept-single-copy --reason "n2 is burning"
     """
     if not accept_single_copy:
-        raise click.UsageError("say --accept-single-copy: one disk will hold the only copy")
+        raise click.UsageError("pass --accept-single-copy: one disk will hold the only copy")
     confirm("one disk will hold the only copy of what is acknowledged", "single", yes=yes)
     _steer(app, lambda client: client.degrade(reason=reason))
 
@@ -150,10 +152,10 @@ def degrade(app: App, accept_single_copy: bool, reason: str, yes: bool) -> None:
 @reason_option
 @with_app
 def mode(app: App, mode: str, reason: str) -> None:
-    """Say what happens when one copy of the log is left.
+    """Set what happens when only one copy of the log is left.
 
-    spare: the dr node is brought level and taken in first. continue: trading goes on, with an
-    alarm. pause: nothing is acknowledged until `exctl cluster degrade`.
+    spare: the DR node catches up and joins the in-sync set. continue: trading continues, with an
+    alarm. pause: orders are refused until `exctl cluster degrade`.
 
     \b
     Example:

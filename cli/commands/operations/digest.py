@@ -21,11 +21,10 @@ from cli.framework.verb import App, Verb, code_of, tell, with_app
 )
 @with_app
 def digest(app: App, diff: tuple[str, str] | None) -> None:
-    """Compute the digests after the newest applied entry.
+    """Compute the state and event digests at the last applied entry.
 
-    With --diff find the first entry whose events differ between two copies, and the first object
-    in it; if all common events are equal, the first row in which the states differ. Exit status 5
-    if the copies differ or have nothing in common.
+    --diff finds the first event that differs between two copies, or else the first differing row of
+    state. Exits with 5 if the copies differ or have no entries in common.
 
     \b
     Examples:
@@ -86,6 +85,6 @@ def _places(app: App, *names: str) -> list[str]:
         if name not in endpoints:
             known = ", ".join(endpoints) or f"none answers at {app.connection.endpoints}"
             raise click.UsageError(
-                f"{name!r} is no data directory, not HOST:PORT and no node (nodes: {known})"
+                f"{name!r} is not a data directory, HOST:PORT or node name (nodes: {known})"
             )
     return [endpoints[name] if name in nodes else name for name in names]

@@ -1,4 +1,4 @@
-"""`exctl dr`: the node in the other place: how far it is, whether it could lead, making it lead."""
+"""`exctl dr`: inspect, test and promote the disaster recovery node."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ if TYPE_CHECKING:
     from cli.inspection.cluster_view import ClusterView
     from exchange.client.messages import GetDrStatusResponse, PromoteDrResponse, TestDrResponse
 
-dr = noun("dr", "The disaster recovery node: status, test, promote.")
+dr = noun("dr", "Inspect, test and promote the DR node.")
 
 
 @dr.command("status", cls=Verb)
 @with_app
 def status(app: App) -> None:
-    """Show how far the dr node is, and what its promotion would lose now.
+    """Show the DR node's lag and what promoting it now would lose.
 
-    The dr node is asked itself; if it does not answer, the others tell what they know.
+    If the DR node does not answer, the other nodes' view of it is shown.
 
     \b
     Example:
@@ -37,10 +37,10 @@ def status(app: App) -> None:
 @dr.command("test", cls=Verb)
 @with_app
 def test(app: App) -> None:
-    """Check whether the dr node is ready as a spare, and would be promoted now; changes nothing.
+    """Check that the DR node is ready to take over, without changing anything.
 
-    Exit status 5 if it is not ready. The last line is no fault: while the primary lives, `dr
-    promote` is refused.
+    Exits with 5 if it is not ready. The last check is informational: promotion is refused while the
+    primary is alive.
 
     \b
     Example:
@@ -70,11 +70,11 @@ def test(app: App) -> None:
 @yes_option
 @with_app
 def promote(app: App, reason: str, yes: bool) -> None:
-    """Make the dr node the primary of a new generation, when the others are lost.
+    """Promote the DR node to primary of a new generation after the main site is lost.
 
-    What the old primary acknowledged and the dr node has not is lost: the bound is printed first.
-    Nodes of the old generation refuse to serve once they hear of it. A primary that is only cut off
-    takes orders beside the new one: see that it is off (docs/disaster-recovery.md).
+    Orders that did not reach the DR node are lost; the maximum loss is shown first. Old nodes stop
+    serving once they learn of the promotion. A primary that is merely partitioned keeps accepting
+    orders, so make sure it is off (docs/operations.md).
 
     \b
     Example:
@@ -103,8 +103,8 @@ def promote(app: App, reason: str, yes: bool) -> None:
     done = app.drive(ask)
     app.output.record(done, {"log index": done.log_index, **register_cells(done.register)})
     warn(
-        f"{told.node} has the only copy of the log. How the old nodes become copies of it, and how "
-        "they lead again: docs/disaster-recovery.md; generation = "
+        f"{told.node} has the only copy of the log. To restore replication and fail back, "
+        "see docs/disaster-recovery.md; generation = "
         f"{done.register.generation}"
     )
 
@@ -121,7 +121,7 @@ def _dr_endpoint(view: ClusterView) -> str:
     for node in view.nodes:
         if node.kind == "dr":
             return node.endpoint
-    warn("NOT_A_CLUSTER: no node tells of a dr node; name its endpoint with --endpoints")
+    warn("NOT_A_CLUSTER: no node reports a dr node; name its endpoint with --endpoints")
     sys.exit(exit_codes.REFUSED)
 
 

@@ -12,8 +12,10 @@ import click
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import data_option, journal_of, told
+from exchange.files.safe_text import key_values
 
 if TYPE_CHECKING:
     from storage.data_directory import DataDirectory
@@ -21,12 +23,12 @@ if TYPE_CHECKING:
 
 LOG_INDEX_MAX = (1 << 63) - 1
 
-journal = noun("journal", "The log of a data directory, offline: verify, dump, prune, upgrade.")
+journal = noun("journal", "Inspect and maintain a data directory's log.")
 
 
 @journal.command("verify", cls=Verb)
 @data_option
-@click.option("--quiet", is_flag=True, help="No progress.")
+@click.option("--quiet", is_flag=True, help="Do not show progress.")
 @with_app
 def verify(app: App, data: Path, quiet: bool) -> None:
     """Check every byte of a data directory: log, snapshots, events, quarantine, archive, register.
@@ -75,7 +77,7 @@ def write_report(app: App, report: VerifyReport) -> None:
     for note in report.notes:
         warn(note)
     if report.skipped:
-        warn(f"not checked, because what is beneath is damaged: {', '.join(report.skipped)}")
+        warn(f"skipped because of earlier errors: {', '.join(report.skipped)}")
     cells["verdict"] = "sound" if report.ok else f"DAMAGED: {len(report.faults)} faults"
     app.output.record(facts, cells)
 
@@ -83,18 +85,16 @@ def write_report(app: App, report: VerifyReport) -> None:
 @journal.command("dump", cls=Verb)
 @click.argument("files", nargs=-1, type=click.Path(exists=True, dir_okay=False, path_type=Path))
 @data_option
-@click.option("--from", "first", type=click.IntRange(1), help="First log index.")
-@click.option("--to", "last", type=click.IntRange(1), help="Last log index, inclusive.")
+@click.option("--from", "first", type=Whole(1), help="First log index.")
+@click.option("--to", "last", type=Whole(1), help="Last log index, inclusive.")
 @with_app
 def dump(
     app: App, files: tuple[Path, ...], data: Path, first: int | None, last: int | None
 ) -> None:
-    """Print the entries of the log, a line a command; -o jsonl gives an object a line.
+    """Print the log, one command per line. Works while the node runs.
 
-    Begins in the archive of the data directory, where there is one. FILES are read instead of it:
-    parts of a log from an archive or a quarantine, wherever they are now.
-
-    Works while the node runs. Exit status 5 at the first damaged entry, which is named.
+    Starts in the data directory's archive, if there is one. Give FILES to read archived or
+    quarantined segments instead. Exits with 5 at the first damaged entry.
 
     \b
     Examples:
@@ -116,17 +116,16 @@ def dump(
 
 @journal.command("prune", cls=Verb)
 @data_option
-@click.option("--days", type=click.IntRange(1), help="Keep so many days before the newest entry.")
-@click.option("--dry-run", is_flag=True, help="Only say what would go.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--days", type=Whole(1), help="Days to keep, counted from the newest entry.")
+@click.option("--dry-run", is_flag=True, help="Only show what would be archived.")
+@click.option("--yes", is_flag=True, help="Confirm without asking.")
 @with_app
 def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> None:
-    """Move the oldest entries of the log to the archive, and give their room back to the disk.
+    """Archive the oldest log entries and free their disk space. The node must be stopped.
 
-    Without --days everything goes that no snapshot needs. The entries are in DATA/archive before
-    they leave the log; move those files where there is room, or link the directory there. Events of
-    these entries can no longer be asked for. The node must be stopped; one that runs does this by
-    itself with [retention] in its configuration.
+    Without --days, every entry that no snapshot needs moves to DATA/archive; move those files
+    elsewhere or make the directory a link. Their events can no longer be queried. A running node
+    prunes itself if [retention] is configured.
 
     \b
     Examples:
@@ -146,7 +145,7 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
             kept = first_kept(opened, RetentionConfig(days=days))
         went = kept - first
         if not opened.snapshots.oldest_index:
-            warn("nothing can go before there is a snapshot: `exctl snapshot create` on the node")
+            warn("pruning needs a snapshot: run `exctl snapshot create` on the node")
         if went and not dry_run:
             impact = f"moves entries {first} to {kept - 1} of {data} to {opened.archive_path}"
             confirm(impact, data.resolve().name, yes=yes)
@@ -161,10 +160,10 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
 
 @journal.command("upgrade", cls=Verb)
 @data_option
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Confirm without asking.")
 @with_app
 def upgrade(app: App, data: Path, yes: bool) -> None:
-    """Let a log that was written under other rules go on under those of this program.
+    """Migrate a stopped node's data directory to the current rules version.
 
     Members, orders, positions and money stay as they are. The newest snapshot must be of the last
     entry: with the program that wrote the log, and nobody trading, `exctl snapshot create` on the
@@ -179,7 +178,7 @@ def upgrade(app: App, data: Path, yes: bool) -> None:
     from exchange.node.data.rules_migration import upgrade as go_on
     from storage.data_directory import DataDirectory
 
-    impact = f"the log of {data} begins anew behind its last entry; older programs refuse it then"
+    impact = f"the log of {data} is archived; no downgrade is possible afterwards"
     with told(data), DataDirectory.open(data, create=False) as opened:
         if not has_own_rules(opened):
             confirm(impact, data.resolve().name, yes=yes)
@@ -199,14 +198,13 @@ def upgrade(app: App, data: Path, yes: bool) -> None:
 
 @journal.command("rebuild-index", cls=Verb)
 @data_option
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Confirm without asking.")
 @with_app
 def rebuild_index(app: App, data: Path, yes: bool) -> None:
-    """Set a damaged index aside, so that the next start makes it anew from the log.
+    """Move a damaged index aside so that the next start rebuilds it from the log.
 
-    The index holds snapshots and events for queries; all of it is derived from the log. Nothing is
-    deleted: the old index stays beside the new one. The node must be stopped, and the log must
-    still begin at entry 1. The next start replays the whole log.
+    The index holds snapshots and events, all derived from the log. Nothing is deleted. The node
+    must be stopped and the log must still start at entry 1.
 
     \b
     Examples:
@@ -225,7 +223,7 @@ def _give_back(opened: DataDirectory) -> None:
     try:
         opened.give_back()
     except OSError as error:
-        warn(f"new entries use the room that is free now; the disk does not get it back: {error}")
+        warn(f"the freed space will be reused, but the file could not shrink: {error}")
 
 
 def _entries_of(files: Sequence[Path], start: int, stop: int) -> Iterator[tuple[int, bytes]]:
@@ -291,7 +289,7 @@ def _rows(index: int, raw: bytes) -> Iterator[dict[str, Any]]:
 
 def _line(row: dict[str, Any]) -> str:
     content = row.get("command", {})
-    rest = " ".join(f"{name}={value}" for name, value in content.items())
+    rest = key_values(content)
     if "undecodable" in row:
         rest = row["undecodable"]
     return f"{row['log_index']}.{row['command_no']} {row['ts_ns']} {row['kind']} {rest}".rstrip()

@@ -1,4 +1,4 @@
-"""`exctl pki`: the identities of a cluster, offline."""
+"""`exctl pki`: create and manage a cluster's certificates, offline."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ import click
 
 from cli.framework import exit_codes
 from cli.framework.output import warn
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 
 if TYPE_CHECKING:
@@ -23,10 +24,10 @@ NODES = "n1,n2,arbiter,dr"
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,31}")
 DAYS_SOON = 30
 
-pki = noun("pki", "Keys and certificates of a cluster: init, issue, renew, revoke, show.")
+pki = noun("pki", "Manage keys and certificates.")
 directory_argument = click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 days_option = click.option(
-    "--days", type=click.IntRange(1, 3650), default=825, show_default=True, help="Validity."
+    "--days", type=Whole(1, 3650), default=825, show_default=True, help="Validity."
 )
 address_option = click.option(
     "--address",
@@ -34,8 +35,8 @@ address_option = click.option(
     multiple=True,
     default=("127.0.0.1",),
     show_default=True,
-    metavar="IP",
-    help="Where clients reach the nodes; may be repeated.",
+    metavar="HOST",
+    help="IP address or DNS name of the nodes; may be repeated.",
 )
 
 
@@ -49,10 +50,10 @@ address_option = click.option(
 def init(
     app: App, directory: Path, nodes: str, operators: str, addresses: Sequence[str], days: int
 ) -> None:
-    """Make an authority, and an identity for each node and operator.
+    """Create a certificate authority (CA) and a certificate for each node and operator.
 
-    Refuses a directory that holds anything. Keep DIRECTORY/ca.key away from the nodes: who has it
-    can make nodes and operators. Each node needs ca.pem and its own two files.
+    DIRECTORY must be empty. Keep ca.key off the nodes: it can issue any identity. Each node needs
+    ca.pem and its own certificate and key.
 
     \b
     Example:
@@ -78,7 +79,7 @@ def init(
 def issue(
     app: App, directory: Path, role: str, name: str, addresses: Sequence[str], days: int
 ) -> None:
-    """Make one more identity, signed by the authority in DIRECTORY.
+    """Issue a certificate signed by the CA in DIRECTORY.
 
     \b
     Example:
@@ -95,10 +96,10 @@ def issue(
 @days_option
 @with_app
 def renew(app: App, directory: Path, new: Path, days: int) -> None:
-    """Make all identities in DIRECTORY once more, in the directory NEW, valid from now on.
+    """Reissue every certificate of DIRECTORY into the directory NEW.
 
-    The authority keeps its key, so old and new certificates trust each other while the nodes take
-    over the new ones (docs/operations.md). What was revoked stays so.
+    The CA keeps its key, so old and new certificates trust each other during the rollout. Revoked
+    certificates stay revoked.
 
     \b
     Example:
@@ -114,12 +115,11 @@ def renew(app: App, directory: Path, new: Path, days: int) -> None:
 @click.argument("name")
 @with_app
 def revoke(app: App, directory: Path, name: str) -> None:
-    """Revoke the certificate NAME.pem: write it into DIRECTORY/crl.pem, which is made if need be.
+    """Revoke NAME.pem by adding it to DIRECTORY/crl.pem.
 
-    Put that list where each node's `tls.client_crl_file` says, and for the certificate of a node
-    `cluster.tls.crl`. Running nodes take it over within seconds, refuse the certificate and cut off
-    whoever uses it. For a new certificate of the same name remove NAME.pem and NAME.key, then issue
-    it (docs/operations.md).
+    Copy the list to each node's `tls.client_crl_file`, and to `cluster.tls.crl` for a node's
+    certificate. Nodes reload it within seconds and disconnect the holder. To reissue the name,
+    first remove NAME.pem and NAME.key.
 
     \b
     Example:
@@ -138,9 +138,9 @@ def revoke(app: App, directory: Path, name: str) -> None:
 @directory_argument
 @with_app
 def show(app: App, directory: Path) -> None:
-    """Print who the certificates in DIRECTORY are for and how long they are valid.
+    """List the certificates in DIRECTORY with their names and expiry dates.
 
-    Exit status 5 if one has ended that was not revoked.
+    Exits with 5 if one has expired and is not revoked.
 
     \b
     Example:
@@ -191,4 +191,4 @@ def _show(app: App, identities: Sequence[Identity]) -> None:
     for one in identities:
         if one.days_left(now) < DAYS_SOON and not one.is_revoked:
             when = "has expired" if one.not_after < now else f"expires in {one.days_left(now)} days"
-            warn(f"{one.path} {when}; `exctl pki renew` makes all of them once more")
+            warn(f"{one.path} {when}; `exctl pki renew` reissues all of them")

@@ -10,13 +10,13 @@ from cli.framework.output import warn
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import data_option, snapshots_of
 
-snapshot = noun("snapshot", "Snapshots of the state: create, list, verify.")
+snapshot = noun("snapshot", "Create, list and verify snapshots.")
 
 
 @snapshot.command("create", cls=Verb)
 @with_app
 def create(app: App) -> None:
-    """Have the node take and store a snapshot now.
+    """Take a snapshot now.
 
     \b
     Example:

@@ -11,6 +11,7 @@ import click
 
 from cli.framework import exit_codes
 from cli.framework.output import warn
+from cli.framework.params import Seconds
 from cli.framework.verb import App, Verb, code_of, tell, with_app
 
 if TYPE_CHECKING:
@@ -63,16 +64,17 @@ wide_option = click.option("--wide", is_flag=True, help="All columns.")
 
 
 @click.command("status", cls=Verb)
-@click.option("--watch", is_flag=True, help="Again every --every seconds, until Ctrl-C.")
-@click.option("--every", type=click.FloatRange(0.1), default=1.0, show_default=True)
+@click.option("--watch", is_flag=True, help="Refresh until Ctrl-C.")
+@click.option(
+    "--every", type=Seconds(0.1), default=1.0, show_default=True, help="Refresh interval."
+)
 @wide_option
 @with_app
 def status(app: App, watch: bool, every: float, wide: bool) -> None:
-    """Show the nodes. Each endpoint is asked, also one that does not serve orders.
+    """Show each node's role, health and progress.
 
-    A cell is empty where nobody who answers knows the value.
-
-    Exit status 5 if an alarm is raised or an endpoint does not answer, 3 if none does.
+    Unknown values are left empty. Exits with 5 if an alarm is raised or an endpoint does not
+    answer, and with 3 if none does.
 
     \b
     Examples:
@@ -122,10 +124,10 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         shown = [name for name, is_wide in columns.items() if wide or not is_wide]
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
         if view.register is not None:
-            _tell_register(view.register)
+            _tell_register(app, view.register)
         for node in view.nodes:
             for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
-                click.echo(f"alarm on {node.name}: {alarm}")
+                app.output.note(f"alarm on {node.name}: {alarm}")
     else:
         told = as_dict(view.newest)
         told["nodes"] = [as_dict(node) for node in view.nodes]
@@ -149,13 +151,13 @@ def register_cells(register: Register) -> dict[str, object]:
         "in sync": ", ".join(sorted(register.in_sync)) or none,
         "fenced": fenced or none,
         "on single copy": enum_name(register, "on_single_copy") if register.version else none,
-        "register": "healthy" if register.healthy else "NO MAJORITY",
+        "Raft quorum": "healthy" if register.healthy else "NO MAJORITY",
         "voters": register.voters,
-        "voters' leader": register.leader or "(none)",
+        "Raft leader": register.leader or "(none)",
     }
 
 
-def _tell_register(register: Register) -> None:
+def _tell_register(app: App, register: Register) -> None:
     cells = register_cells(register)
-    names = ("primary", "epoch", "generation", "in sync", "fenced", "on single copy", "register")
-    click.echo(", ".join(f"{name} {cells[name]}" for name in names))
+    names = ("primary", "epoch", "generation", "in sync", "fenced", "on single copy", "Raft quorum")
+    app.output.note(", ".join(f"{name} {cells[name]}" for name in names))

@@ -10,6 +10,7 @@ import click
 
 from cli.commands.market.trading_status import status_words
 from cli.framework.output import Output
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, with_app
 
 if TYPE_CHECKING:
@@ -21,12 +22,12 @@ DEPTH = 10
 
 @click.command("book", cls=Verb)
 @click.argument("symbol")
-@click.option("--depth", type=click.IntRange(0, 1000), help="Levels a side; 0 = all.")
+@click.option("--depth", type=Whole(0, 1000), help="Levels per side; 0 = all.")
 @with_app
 def book(app: App, symbol: str, depth: int | None) -> None:
-    """Show the displayed book, best prices first.
+    """Show the displayed order book, best prices first.
 
-    A table shows 10 levels unless --depth says otherwise, JSON all.
+    By default a table has 10 levels and JSON has all.
 
     \b
     Examples:
@@ -43,7 +44,9 @@ def book(app: App, symbol: str, depth: int | None) -> None:
     if not app.output.is_table:
         app.output.record(found, {})
         return
-    click.echo(f"{symbol}  {status_words(found.status, instrument.qty_decimals)}  seq {found.seq}")
+    app.output.note(
+        f"{symbol}  {status_words(found.status, instrument.qty_decimals)}  seq {found.seq}"
+    )
     write_levels(app.output, found.bids, found.asks, instrument.qty_decimals)
 
 

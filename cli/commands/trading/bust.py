@@ -1,9 +1,4 @@
-"""`exctl bust` and `exctl correct`: trades that must not stand (RULEBOOK R9.4).
-
-Room: the trade is shown, with who made it, before anybody is asked. Where the exchange would refuse
-now but a request_id was given, the command may have been carried out under it already: then it is
-sent as it is, and the answer tells.
-"""
+"""`exctl bust` and `exctl correct`: show a trade, confirm, then change it (RULEBOOK R9.4)."""
 
 from __future__ import annotations
 
@@ -13,6 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.confirm import confirm
+from cli.framework.params import NUMBER, Whole
 from cli.framework.verb import App, Verb, reason_option, request_id_option, with_app, yes_option
 
 if TYPE_CHECKING:
@@ -23,13 +19,13 @@ if TYPE_CHECKING:
 
 
 @click.command("bust", cls=Verb)
-@click.argument("trade_id", type=click.IntRange(1))
+@click.argument("trade_id", type=Whole(1))
 @reason_option
 @yes_option
 @request_id_option
 @with_app
 def bust(app: App, trade_id: int, reason: str, yes: bool, request_id: str | None) -> None:
-    """Undo a trade of this trading day: positions, money and fees; its orders stay.
+    """Reverse one of today's trades: positions, cash and fees. Its orders are not reinstated.
 
     \b
     Example:
@@ -47,9 +43,9 @@ def bust(app: App, trade_id: int, reason: str, yes: bool, request_id: str | None
 
 
 @click.command("correct", cls=Verb)
-@click.argument("trade_id", type=click.IntRange(1))
+@click.argument("trade_id", type=Whole(1))
 @click.option("--price", help="New price, a decimal number.")
-@click.option("--qty", type=click.IntRange(1), help="New quantity, at most the executed one.")
+@click.option("--qty", type=NUMBER, help="New quantity [units], at most the executed one.")
 @reason_option
 @yes_option
 @request_id_option
@@ -59,12 +55,12 @@ def correct(
     /,
     trade_id: int,
     price: str | None,
-    qty: int | None,
+    qty: str | None,
     reason: str,
     yes: bool,
     request_id: str | None,
 ) -> None:
-    """Give a trade of this trading day another price or quantity.
+    """Change the price or quantity of one of today's trades.
 
     \b
     Example:
@@ -73,31 +69,37 @@ def correct(
     from exchange.client import decimal_of, decimal_price, price_units
 
     if price is None and qty is None:
-        raise click.UsageError("name --price, --qty or both")
+        raise click.UsageError("pass --price, --new_qty or both")
     units = price_units(price) if price is not None else 0
+    new_qty = 0
+    if qty is not None:
+        traded = app.run(lambda client: client.instrument_of_trade(trade_id))
+        new_qty = app.units.read(qty, traded.qty_decimals, "--qty", traded.symbol)
+        if new_qty <= 0:
+            raise click.UsageError(f"--qty {qty} must be above 0; `exctl bust` removes a trade")
 
     async def look(client: AsyncClient) -> TradeParties:
         told = await client.correct_trade(
             trade_id,
             reason,
             price=units,
-            qty=qty or 0,
+            qty=new_qty or 0,
             validate_only=True,
             request_id=request_id,
         )
         return told.trade
 
     trade, instrument = _found(app, look)
-    now_qty = decimal_of(qty or trade.qty, instrument.qty_decimals)
+    now_qty = decimal_of(new_qty or trade.qty, instrument.qty_decimals)
     now_price = decimal_price(units or trade.price)
-    impact = f"{_described(trade, instrument)}: will be {now_qty} at {now_price} for both sides"
+    impact = f"{_described(trade, instrument)}: will be {now_qty:f} at {now_price:f} for both sides"
     confirm(impact, str(trade_id), yes=yes)
     told = app.run(
         lambda client: client.correct_trade(
-            trade_id, reason, price=units, qty=qty or 0, request_id=request_id
+            trade_id, reason, price=units, qty=new_qty or 0, request_id=request_id
         )
     )
-    app.output.record(told, {"corrected": trade_id})
+    app.output.record(told, {"corrected": trade_id, "qty": now_qty, "price": now_price})
 
 
 def _found(app: App, look: Look) -> tuple[TradeParties, Instrument]:
@@ -115,6 +117,6 @@ def _described(trade: TradeParties, instrument: Instrument) -> str:
 
     qty, price = decimal_of(trade.qty, instrument.qty_decimals), decimal_price(trade.price)
     return (
-        f"trade {trade.trade_id}, {trade.symbol} {qty} at {price}, "
+        f"trade {trade.trade_id}, {trade.symbol} {qty:f} at {price:f}, "
         f"{trade.buyer}/{trade.buyer_account} bought from {trade.seller}/{trade.seller_account}"
     )

@@ -33,7 +33,7 @@ def cancel_all(
     yes: bool,
     request_id: str | None,
 ) -> None:
-    """Cancel all open orders that pass the filters; without a filter, of the whole market.
+    """Cancel open orders that match the filters; with no filter, every order in the market.
 
     \b
     Examples:

@@ -1,4 +1,4 @@
-"""`exctl order`: orders of a member."""
+"""`exctl order`: enter, change and inspect orders."""
 
 from __future__ import annotations
 
@@ -16,20 +16,31 @@ from cli.commands.trading.order_terms import (
 from cli.commands.trading.reports import report_columns
 from cli.framework import exit_codes
 from cli.framework.output import canceled_by, enum_name, warn
+from cli.framework.params import Whole
+from cli.framework.suggestions import name_hint
 from cli.framework.times import MOMENT
+from cli.framework.units import RAW
 from cli.framework.verb import App, Verb, member_option, noun, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, MassCancelOutcome, OrderOutcome
     from exchange.client.messages import Order
 
-order = noun("order", "Orders of a member: submit, cancel, replace, show, list, mass-cancel.")
+order = noun("order", "Submit, change and inspect orders.")
+
+OPTION_HINTS = {
+    "STOP_PRICE_NOT_ALLOWED": "--stop needs --type stop or stop-limit, not yet triggered",
+    "TRAIL_NOT_ALLOWED": "--trail needs --type trailing-stop, not yet triggered",
+    "PEG_NOT_ALLOWED": "--peg, --offset and --cap need --type pegged",
+}
 
 cl_ord_id_option = click.option(
-    "--cl-ord-id", metavar="ID", help="Idempotency key; a fresh UUID if none is given."
+    "--cl-ord-id",
+    metavar="ID",
+    help="Client order id, which makes a retry safe. Default: a new UUID.",
 )
 order_id_option = click.option(
-    "--order-id", type=click.IntRange(1), help="The exchange's id of the order."
+    "--order-id", type=Whole(1), help="Order id assigned by the exchange."
 )
 
 
@@ -40,7 +51,9 @@ order_id_option = click.option(
 @click.argument("price", default="market")
 @member_option
 @cl_ord_id_option
-@click.option("--tif", default="DAY", show_default=True, help="DAY, GTC, IOC, FOK, GTD.")
+@click.option(
+    "--tif", default="DAY", show_default=True, help="Time in force: DAY, GTC, IOC, FOK, GTD."
+)
 @click.option("--account", default="", help="Account; the member's first if none is given.")
 @new_order_options
 @click.option(
@@ -64,11 +77,11 @@ def submit(
     expire_ns: int | None,
     **special: Any,
 ) -> None:
-    """Enter an order and print its execution reports.
+    """Submit an order and print its execution reports.
 
-    QTY and PRICE are decimal numbers as the instrument shows them; without PRICE, or with
-    "market", it is a market order. Exit status 1 if the market rejects it. Repeating the command
-    with the same --cl-ord-id changes nothing and prints the original outcome (poss_dup).
+    QTY and PRICE are always in displayed units: shares or coins, and currency. Omit PRICE, or write
+    "market", for a market order. Exits with 1 if the order is rejected. A retry with the same
+    --cl-ord-id changes nothing and prints the original result (poss_dup).
 
     \b
     Examples:
@@ -88,7 +101,7 @@ def submit(
         outcome = await client.submit_order(
             symbol,
             side,
-            await _base_units(client, symbol, qty),
+            await _base_units(app, client, symbol, qty),
             price,
             cl_ord_id=cl_ord_id,
             tif=tif,
@@ -97,6 +110,7 @@ def submit(
             terms=terms,
             **instructions,
         )
+        await _explain(app, client, outcome, member)
         return await _scales(app, client), outcome
 
     _tell(app, *app.run(work, member=member))
@@ -111,7 +125,7 @@ def submit(
 def cancel(
     app: App, orig_cl_ord_id: str, member: str | None, order_id: int | None, cl_ord_id: str | None
 ) -> None:
-    """Cancel an order, named by its cl_ord_id or by --order-id.
+    """Cancel an order by its client order id or --order-id.
 
     \b
     Examples:
@@ -149,7 +163,7 @@ def replace(
     cl_ord_id: str | None,
     **changed: Any,
 ) -> None:
-    """Give an order a new total quantity, price or terms. Less quantity keeps its priority.
+    """Change an order's total quantity, price or terms. Reducing the quantity keeps priority.
 
     \b
     Examples:
@@ -171,6 +185,7 @@ def replace(
             cl_ord_id=cl_ord_id,
             terms=terms,
         )
+        await _explain(app, client, outcome, member)
         return await _scales(app, client), outcome
 
     _tell(app, *app.run(work, member=member))
@@ -191,7 +206,7 @@ def mass_cancel(
     side: str | None,
     cl_ord_id: str | None,
 ) -> None:
-    """Cancel all own open orders that pass the filters.
+    """Cancel your open orders that match the filters.
 
     \b
     Example:
@@ -223,7 +238,7 @@ def mass_cancel(
 @order_id_option
 @with_app
 def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None) -> None:
-    """Show one order of this trading day, by any cl_ord_id used for it or by --order-id.
+    """Show an order by any of its client order ids or by --order-id.
 
     \b
     Examples:
@@ -245,13 +260,13 @@ def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None) -> 
 @member_option
 @click.option("--symbol", default="", help="Only this instrument.")
 @click.option("--account", default="", help="Only this account of the member.")
-@click.option("--live", is_flag=True, help="Only those that can still trade.")
-@click.option("--limit", type=click.IntRange(0), default=0, help="0 = all.")
+@click.option("--live", is_flag=True, help="Only open orders.")
+@click.option("--limit", type=Whole(0), default=0, help="Maximum rows; 0 = all.")
 @with_app
 def list_orders(
     app: App, member: str | None, symbol: str, account: str, live: bool, limit: int
 ) -> None:
-    """List orders of this trading day: of one member, or of all for an operator.
+    """List today's orders: your own, or all members' for an operator.
 
     \b
     Examples:
@@ -275,14 +290,34 @@ def _named(cl_ord_id: str, order_id: int | None) -> None:
 
 
 # An unknown symbol has no scale; the exchange shall refuse it, so that the refusal is in the log.
-async def _base_units(client: AsyncClient, symbol: str, qty: str) -> str | int:
+async def _base_units(app: App, client: AsyncClient, symbol: str, qty: str) -> str | int:
     from exchange.client import NotFoundError, quantity_units
 
     try:
-        await client.qty_decimals(symbol)
+        decimals = await client.qty_decimals(symbol)
     except NotFoundError:
+        if not qty.isdecimal():
+            raise
         return quantity_units(qty, 0)
+    if decimals and app.units.setting == RAW and qty.isdecimal():
+        warn(f"warning: orders are in displayed units even with --units raw: {qty} {symbol}")
     return qty
+
+
+async def _explain(
+    app: App, client: AsyncClient, outcome: OrderOutcome, member: str | None
+) -> None:
+    """Print the figures behind a rejection, or the name that was probably meant."""
+    from exchange.client.rejections import explain_rejection
+
+    if not outcome.is_rejected or outcome.poss_dup:
+        return
+    report = outcome.reports[-1]
+    reason = enum_name(report, "reject_reason").upper()
+    typed = {**click.get_current_context().params, "caller": member or app.connection.member}
+    hint = await name_hint(app.connection, reason, typed)
+    text = hint or OPTION_HINTS.get(reason) or await explain_rejection(client, report)
+    warn(f"{reason}: {text}")
 
 
 async def _scales(app: App, client: AsyncClient) -> dict[str, int]:
@@ -310,7 +345,7 @@ def _tell(app: App, scales: dict[str, int], outcome: OrderOutcome) -> None:
             from_seq = outcome.reports[0].exec_id
             warn(
                 f"{outcome.omitted_count} more reports: "
-                f"`exctl watch executions --from-seq {from_seq}` tells all"
+                f"`exctl watch executions --from-seq {from_seq}` shows all"
             )
     sys.exit(exit_codes.REFUSED if outcome.is_rejected else exit_codes.OK)
 

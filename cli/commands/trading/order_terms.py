@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.framework.params import Whole
+
 if TYPE_CHECKING:
     from exchange.client import Terms
 
@@ -33,34 +35,43 @@ _CHANGEABLE = (
     click.option("--trail", metavar="PRICE|NNbp", help="Distance of a trailing stop."),
     click.option("--offset", metavar="PRICE", help="Signed offset of a peg."),
     click.option("--cap", metavar="PRICE", help="Worst price of a peg."),
-    click.option("--display", metavar="QTY", help="Tranche of an iceberg."),
+    click.option("--display", metavar="QTY", help="Displayed quantity of an iceberg order."),
 )
 _OF_NEW_ORDERS = (
     click.option(
         "--type",
         "ord_type",
         type=click.Choice(_ORD_TYPES, case_sensitive=False),
-        help="Order type; limit with a price and market without, if none is given.",
+        help="Order type. Default: limit with a price, market without.",
     ),
     click.option(
         "--peg",
         type=click.Choice(["primary", "market", "midpoint"], case_sensitive=False),
-        help="What a pegged order follows.",
+        help="Reference price of a pegged order.",
     ),
-    click.option("--min-qty", metavar="QTY", help="With IOC or --dark: this much, or nothing."),
-    click.option("--dark", is_flag=True, help="To the dark midpoint book; PRICE = worst midpoint."),
+    click.option("--min-qty", metavar="QTY", help="Minimum fill, for IOC and dark orders."),
+    click.option("--dark", is_flag=True, help="Send to the dark book; PRICE limits the midpoint."),
     click.option("--hidden", is_flag=True, help="Not displayed."),
-    click.option("--post-only", is_flag=True, help="Reject instead of taking."),
-    click.option("--post-only-reprice", is_flag=True, help="Move one tick away instead of taking."),
+    click.option("--post-only", is_flag=True, help="Reject instead of taking liquidity."),
+    click.option(
+        "--post-only-reprice", is_flag=True, help="Move one tick away instead of taking liquidity."
+    ),
     click.option("--aon", is_flag=True, help="All or none; may rest, is not displayed."),
     click.option("--reduce-only", is_flag=True, help="May only reduce the position."),
-    click.option("--oco", metavar="ID", default="", help="One cancels the other: its cl_ord_id."),
+    click.option(
+        "--oco",
+        metavar="ID",
+        default="",
+        help="Client order id of the other leg of a one-cancels-other pair.",
+    ),
     click.option(
         "--stp",
         type=click.Choice(_STP_MODES, case_sensitive=False),
         help="Self-trade prevention mode; the instrument's default if none is given.",
     ),
-    click.option("--stp-group", type=click.IntRange(0), default=0, help="Narrows it to a group."),
+    click.option(
+        "--stp-group", type=Whole(0), default=0, help="Prevent self-trades only within this group."
+    ),
 )
 
 Decorated = Callable[..., Any]

@@ -1,4 +1,4 @@
-"""`exctl positions`: positions other than zero."""
+"""`exctl positions`: open positions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 @click.option("--account", default="", help="Only this account.")
 @with_app
 def positions(app: App, member: str | None, account: str) -> None:
-    """Show positions: of one member, or of all for an operator.
+    """Show positions: your own, or all members' for an operator.
 
     \b
     Examples:

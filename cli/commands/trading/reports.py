@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cli.framework.output import canceled_by, enum_name
+from exchange.files.safe_text import key_values, quoted
 
 if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, MassCancelReport
@@ -42,8 +43,8 @@ def report_line(row: ExecutionReport | MassCancelReport, scales: dict[str, int])
     from exchange.client.messages import MassCancelReport
 
     if isinstance(row, MassCancelReport):
-        return f"{row.exec_id} mass_cancel {row.cl_ord_id} canceled {canceled_by(row)}"
+        return f"{row.exec_id} mass_cancel {quoted(row.cl_ord_id)} canceled {canceled_by(row)}"
     cells = {name: cell(row) for name, cell in report_columns(scales).items()}
     head = f"{cells.pop('exec')} {cells.pop('what')}"
-    rest = " ".join(f"{name}={value}" for name, value in cells.items() if value not in {"", None})
+    rest = key_values({name: value for name, value in cells.items() if value not in {"", None}})
     return f"{head} {rest}"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.output import enum_name
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, with_app
 
 if TYPE_CHECKING:
@@ -16,10 +17,12 @@ if TYPE_CHECKING:
 
 @click.command("trades", cls=Verb)
 @click.argument("symbol")
-@click.option("--limit", type=click.IntRange(0), default=50, show_default=True, help="0 = all.")
+@click.option(
+    "--limit", type=Whole(0), default=50, show_default=True, help="Maximum rows; 0 = all."
+)
 @with_app
 def trades(app: App, symbol: str, limit: int) -> None:
-    """Show trades, newest first, as they are now: trade_cancel = busted, trade_correct = corrected.
+    """Show trades, newest first. Type trade_cancel is a bust and trade_correct a correction.
 
     \b
     Examples:

@@ -10,22 +10,23 @@ from cli.commands.market.trading_status import follow_status
 from cli.commands.trading.book import DEPTH, write_levels
 from cli.commands.trading.reports import report_line
 from cli.framework.output import enum_name, is_fancy
+from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, member_option, noun, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, Level, LocalBook
 
 watch = noun("watch", "Follow a book, trades, trading status or executions.")
-limit_option = click.option("--limit", type=click.IntRange(1), help="End after so many.")
+limit_option = click.option("--limit", type=Whole(1), help="Stop after this many updates.")
 
 
 @watch.command("book", cls=Verb)
 @click.argument("symbol")
-@click.option("--depth", type=click.IntRange(1), default=DEPTH, show_default=True)
+@click.option("--depth", type=Whole(1), default=DEPTH, show_default=True, help="Levels per side.")
 @limit_option
 @with_app
 def watch_book(app: App, symbol: str, depth: int, limit: int | None) -> None:
-    """Show the book after each change; on a terminal in place, else a line for each.
+    """Follow the order book: redrawn on a terminal, otherwise one line per change.
 
     \b
     Examples:
@@ -79,7 +80,7 @@ def _best(level: Level | None, qty_decimals: int) -> str:
 
 @watch.command("trades", cls=Verb)
 @click.argument("symbol")
-@click.option("--from-seq", type=click.IntRange(0), default=0, help="0 = from now on.")
+@click.option("--from-seq", type=Whole(0), default=0, help="Sequence number to start at; 0 = now.")
 @limit_option
 @with_app
 def watch_trades(app: App, symbol: str, from_seq: int, limit: int | None) -> None:
@@ -115,7 +116,7 @@ def watch_trades(app: App, symbol: str, from_seq: int, limit: int | None) -> Non
 @limit_option
 @with_app
 def watch_status(app: App, symbols: tuple[str, ...], limit: int | None) -> None:
-    """Show phases, auction calls, halts and breakers as they change; no symbol = all.
+    """Follow phases, auctions, halts and circuit breakers, by default of all instruments.
 
     \b
     Examples:
@@ -127,7 +128,7 @@ def watch_status(app: App, symbols: tuple[str, ...], limit: int | None) -> None:
 
 @watch.command("executions", cls=Verb)
 @member_option
-@click.option("--from-seq", type=click.IntRange(0), default=0, help="0 = from now on.")
+@click.option("--from-seq", type=Whole(0), default=0, help="Sequence number to start at; 0 = now.")
 @limit_option
 @with_app
 def watch_executions(app: App, member: str | None, from_seq: int, limit: int | None) -> None:

@@ -21,7 +21,7 @@ ACCOUNT_TYPE_CASH: AccountType
 ACCOUNT_TYPE_MARGIN: AccountType
 
 class AccountLimits(_message.Message):
-    __slots__ = ("member", "account", "account_type", "retail", "pattern_day_trader", "credit_limit", "max_position", "max_order_qty", "max_order_notional", "collar_bp", "concentration_bp", "adv_bp", "initial_margin_bp", "maintenance_margin_bp", "call_grace_s")
+    __slots__ = ("member", "account", "account_type", "retail", "pattern_day_trader", "credit_limit", "max_position", "max_order_qty", "max_order_notional", "collar_bp", "concentration_bp", "adv_bp", "initial_margin_bp", "maintenance_margin_bp", "call_grace_s", "max_position_display", "max_order_qty_display")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_TYPE_FIELD_NUMBER: _ClassVar[int]
@@ -37,6 +37,8 @@ class AccountLimits(_message.Message):
     INITIAL_MARGIN_BP_FIELD_NUMBER: _ClassVar[int]
     MAINTENANCE_MARGIN_BP_FIELD_NUMBER: _ClassVar[int]
     CALL_GRACE_S_FIELD_NUMBER: _ClassVar[int]
+    MAX_POSITION_DISPLAY_FIELD_NUMBER: _ClassVar[int]
+    MAX_ORDER_QTY_DISPLAY_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     account_type: AccountType
@@ -52,7 +54,9 @@ class AccountLimits(_message.Message):
     initial_margin_bp: int
     maintenance_margin_bp: int
     call_grace_s: int
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., account_type: _Optional[_Union[AccountType, str]] = ..., retail: _Optional[bool] = ..., pattern_day_trader: _Optional[bool] = ..., credit_limit: _Optional[str] = ..., max_position: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., collar_bp: _Optional[int] = ..., concentration_bp: _Optional[int] = ..., adv_bp: _Optional[int] = ..., initial_margin_bp: _Optional[int] = ..., maintenance_margin_bp: _Optional[int] = ..., call_grace_s: _Optional[int] = ...) -> None: ...
+    max_position_display: str
+    max_order_qty_display: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., account_type: _Optional[_Union[AccountType, str]] = ..., retail: _Optional[bool] = ..., pattern_day_trader: _Optional[bool] = ..., credit_limit: _Optional[str] = ..., max_position: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., collar_bp: _Optional[int] = ..., concentration_bp: _Optional[int] = ..., adv_bp: _Optional[int] = ..., initial_margin_bp: _Optional[int] = ..., maintenance_margin_bp: _Optional[int] = ..., call_grace_s: _Optional[int] = ..., max_position_display: _Optional[str] = ..., max_order_qty_display: _Optional[str] = ...) -> None: ...
 
 class MemberLimits(_message.Message):
     __slots__ = ("member", "fee_tier", "order_rate", "order_burst", "session_rate", "session_burst")

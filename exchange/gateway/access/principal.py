@@ -83,7 +83,7 @@ def _known_member(name: str, directory: Directory) -> int:
     if member is None:
         raise ClientFault(
             "UNKNOWN_PRINCIPAL",
-            f"{name!r} is not a member; an operator adds it with `exctl member add {name}`",
+            f"{name!r} is not a member; names are case-sensitive, see `exctl member list`",
         )
     return member.member_id
 

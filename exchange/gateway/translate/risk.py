@@ -18,22 +18,36 @@ from exchange.gateway.translate.money import cash_bound, cash_text
 from exchange.gateway.translate.orders import instrument_filter
 from exchange.model import risk
 from exchange.model.risk import AccountFlag, AccountType
-from exchange.model.units import NS_PER_S, cash_scale
+from exchange.model.units import CASH_SCALE, NS_PER_S, cash_scale
 
 TIER_MAX = 0xFFFF
+_QTY_LIMITS = {
+    "max_position": AccountFlag.DISPLAY_POSITION,
+    "max_order_qty": AccountFlag.DISPLAY_ORDER_QTY,
+}
+_DISPLAY_STEP = CASH_SCALE // 10**risk.DISPLAY_DECIMALS
 
 
 def account_limits_of(message: pb.AccountLimits, account_id: int) -> risk.AccountLimits:
     """Limits of an account; which values make sense is the engine's question."""
     flags = AccountFlag.RETAIL if message.retail else 0
     flags |= AccountFlag.PATTERN_DAY_TRADER if message.pattern_day_trader else 0
+    quantities = {name: getattr(message, name) for name in _QTY_LIMITS}
+    for name, flag in _QTY_LIMITS.items():
+        field = f"{name}_display"
+        text = getattr(message, field)
+        steps, rest = divmod(cash_bound(text, field), _DISPLAY_STEP)
+        if rest or steps > risk.POSITION_MAX:
+            raise check.fault(field, f"{text} must be at most 4.6e12, with at most 6 decimals")
+        if steps and not quantities[name]:
+            quantities[name] = steps
+            flags |= flag
     return risk.AccountLimits(
         account_id=account_id,
         account_type=check.optional_enum_number(message.account_type, AccountType, "account_type"),
         flags=int(flags),
         credit_limit=cash_bound(message.credit_limit, "credit_limit"),
-        max_position=message.max_position,
-        max_order_qty=message.max_order_qty,
+        **quantities,
         max_order_notional=cash_bound(message.max_order_notional, "max_order_notional"),
         collar_bp=message.collar_bp,
         concentration_bp=message.concentration_bp,
@@ -113,7 +127,7 @@ def describe_settings(view: RiskView, directory: Directory) -> pb.GetRiskSetting
 def describe_limits(limits: risk.AccountLimits, directory: Directory) -> pb.AccountLimits:
     """Limits of an account."""
     owner, name = _account(limits.account_id, directory)
-    return pb.AccountLimits(
+    message = pb.AccountLimits(
         member=owner,
         account=name,
         account_type=api_enum(limits.account_type),
@@ -130,6 +144,11 @@ def describe_limits(limits: risk.AccountLimits, directory: Directory) -> pb.Acco
         maintenance_margin_bp=limits.maintenance_margin_bp,
         call_grace_s=limits.call_grace_ns // NS_PER_S,
     )
+    for field, flag in _QTY_LIMITS.items():
+        if limits.flags & flag:
+            setattr(message, f"{field}_display", cash_text(getattr(limits, field) * _DISPLAY_STEP))
+            setattr(message, field, 0)
+    return message
 
 
 def describe_restriction(row: risk.Restriction, directory: Directory) -> pb.Restriction:

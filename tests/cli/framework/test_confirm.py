@@ -43,7 +43,7 @@ def test_anything_but_the_name_is_no(up: Up, exctl: Exctl, typed: bytes) -> None
     code, said = on_terminal(up.endpoint, typed, *HALT)
 
     assert code == 6
-    assert "type 'XYZ' to go on" in said
+    assert "type 'XYZ' to confirm" in said
     assert exctl.json("instrument", "show", "XYZ")["phase"] == "PHASE_CONTINUOUS"
 
 

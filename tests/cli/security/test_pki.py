@@ -81,7 +81,7 @@ def test_keys_are_readable_by_their_owner_only_and_never_written_over(tmp_path: 
     before = (pki / "n1.key").read_bytes()
     with pytest.raises(PkiError, match="is not empty"):
         init(pki, ["n1"])
-    with pytest.raises(PkiError, match="there already"):
+    with pytest.raises(PkiError, match="already exists"):
         issue(pki, NODE, "n1")
     assert (pki / "n1.key").read_bytes() == before
 
@@ -184,7 +184,7 @@ def test_exctl_makes_and_shows_them(tmp_path: Path) -> None:
     pki = tmp_path / "pki"
     made = run("pki", "init", str(pki), "--nodes", "a,b", "--days", "20")
     assert made.exit_code == 0, made.output
-    assert "expires in 19 days; `exctl pki renew` makes all of them once more" in made.stderr
+    assert "expires in 19 days; `exctl pki renew` reissues all of them" in made.stderr
     again = run("pki", "init", str(pki))
     assert (again.exit_code, "is not empty" in again.stderr) == (1, True)
     issued = run("pki", "issue", str(pki), "node", "c", "--address", "10.0.0.3")

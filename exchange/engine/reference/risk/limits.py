@@ -12,7 +12,7 @@ from exchange.engine.reference.risk.rate import forget_buckets
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, AccountLimits, MemberLimits
+from exchange.model.risk import DISPLAY_FLAGS, POSITION_MAX, AccountLimits, MemberLimits
 from exchange.model.risk_command import (
     SetAccountLimits,
     SetFeeSchedule,
@@ -25,12 +25,15 @@ from exchange.model.risk_event import (
     MemberLimitsChanged,
     RiskReferenceChanged,
 )
+from exchange.model.rules_version import RULES_9
 
 
 def _judge_account(state: State, command: SetAccountLimits) -> Verdict:
     limits = command.limits
     if limits.account_id not in state.accounts:
         return refuse(R.UNKNOWN_ACCOUNT)
+    if limits.flags & DISPLAY_FLAGS and state.rules_version < RULES_9:
+        return refuse(R.INVALID_FIELD, "flags")
     fault = limits.fault()
     if fault:
         return refuse(R.INVALID_FIELD, fault)

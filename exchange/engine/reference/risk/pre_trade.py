@@ -93,11 +93,13 @@ def is_order_restricted(state: State, _listing: Listing, order: NewOrder) -> boo
 
 
 def is_over_account_qty(
-    state: State, _listing: Listing, order: NewOrder, _terms: OrderTerms
+    state: State, listing: Listing, order: NewOrder, _terms: OrderTerms
 ) -> bool:
     """R8.6: the account's own max order quantity."""
     limits = state.risk.account_limits.get(order.account_id)
-    return limits is not None and 0 < limits.max_order_qty < order.order_qty
+    return limits is not None and limits.is_order_too_large(
+        order.order_qty, listing.instrument.qty_decimals
+    )
 
 
 def is_over_account_notional(
@@ -174,7 +176,9 @@ def refuse_replace(state: State, order: Order, asked: Asked, session_id: int) ->
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None:
         return 0
-    if order_qty > order.order_qty and 0 < limits.max_order_qty < order_qty:
+    if order_qty > order.order_qty and limits.is_order_too_large(
+        order_qty, listing.instrument.qty_decimals
+    ):
         return R.ABOVE_MAX_ORDER_QTY
     is_priced = price and order.ord_type != _PEGGED
     if is_priced:
@@ -249,8 +253,10 @@ def _is_position_too_large(state: State, limits: AccountLimits, ask: Ask) -> boo
     position = state.position(account_id, instrument_id)
     exposure = state.risk.exposures.of(account_id, instrument_id)
     if ask.change.side == _BUY:
-        return position + exposure.buy_qty + ask.change.qty > limits.max_position
-    return exposure.sell_qty + ask.change.qty - position > limits.max_position
+        worst = position + exposure.buy_qty + ask.change.qty
+    else:
+        worst = exposure.sell_qty + ask.change.qty - position
+    return limits.is_position_too_large(worst, ask.listing.instrument.qty_decimals)
 
 
 def _is_impact_too_large(state: State, limits: AccountLimits, ask: Ask) -> bool:

@@ -58,9 +58,9 @@ def test_an_auction_from_its_call_to_its_uncross(market: Exctl) -> None:
 
 
 def test_how_much_makes_a_closing_price(market: Exctl) -> None:
-    assert "least closing volume" not in market("auction", "show", "AUC").stdout
+    assert "minimum closing volume" not in market("auction", "show", "AUC").stdout
     market("auction", "set", "AUC", "--min-closing", "100")
-    assert "least closing volume  100" in market("auction", "show", "AUC").stdout
+    assert "minimum closing volume  100" in market("auction", "show", "AUC").stdout
     market("auction", "set", "AUC", "--min-closing", "many", code=2)
     market("auction", "set", "AUC", "--min-closing", "0")
 

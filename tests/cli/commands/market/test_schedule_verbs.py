@@ -135,7 +135,7 @@ def test_who_would_miss_the_next_step_is_told_of_a_class_too(exctl: Exctl) -> No
     told = exctl("schedule", "set", "--asset-class", "equity", *steps, "--dry-run").stderr
 
     assert "ABC, XYZ are continuous: the step to pre_open at 2036-03-10T08:30:00" in told
-    assert "would be passed over, as it cannot follow. Before it: exctl phase set ABC cl" in told
+    assert "would be skipped as an invalid transition. Before it: exctl phase set ABC cl" in told
 
 
 @pytest.mark.parametrize(

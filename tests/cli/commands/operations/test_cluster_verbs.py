@@ -130,7 +130,7 @@ def test_a_register_that_nobody_knows_is_not_told_as_empty(running: Running) -> 
 
     assert (
         "primary (not known), epoch (not known), generation 1, in sync (not known), "
-        "fenced (not known), on single copy (not known), register NO MAJORITY"
+        "fenced (not known), on single copy (not known), Raft quorum NO MAJORITY"
     ) in exctl(running, "status", code=5).stdout
 
 
@@ -178,7 +178,7 @@ def test_the_loss_is_told_before_the_dr_node_is_promoted(running: Running) -> No
     assert "lost by promoting it: 5 entries" in refused.stderr
     assert running.twin.reasons == []
     result = exctl(running, "-o", "json", "dr", "promote", "--reason", "fire", "--yes")
-    assert "how they lead again" in result.stderr
+    assert "fail back" in result.stderr
     assert "generation = 2" in result.stderr
     done = json.loads(result.stdout)
     assert (done["log_index"], done["register"]["generation"]) == ("90", "2")
@@ -225,6 +225,6 @@ def test_a_spare_is_ready_although_it_is_not_promoted_while_the_primary_lives(
 
 def test_a_node_that_runs_alone_has_no_dr(up: Any) -> None:
     result = run("--endpoints", up.endpoint, "dr", "status")
-    assert (result.exit_code, "no node tells of a dr node" in result.stderr) == (1, True)
+    assert (result.exit_code, "no node reports a dr node" in result.stderr) == (1, True)
     fence = run("--endpoints", up.endpoint, "cluster", "fence", "n2", "--yes", "--reason", "x")
     assert (fence.exit_code, "NOT_A_CLUSTER" in fence.stderr) == (1, True)

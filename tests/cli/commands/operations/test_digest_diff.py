@@ -169,11 +169,11 @@ def test_a_node_is_found_by_its_name(up: Up, exctl: Exctl) -> None:
     exctl("snapshot", "create")  # after which the directory has all events too
     assert exctl.json("digest", "--diff", "n1", str(up.data))["kind"] == "none"
     nobody = run("--endpoints", up.endpoint, "digest", "--diff", "n9", "n1")
-    assert (nobody.exit_code, "no node (nodes: n1)" in nobody.stderr) == (2, True)
+    assert (nobody.exit_code, "node name (nodes: n1)" in nobody.stderr) == (2, True)
 
 
 def test_a_place_that_is_nothing_is_named() -> None:
     result = run("--endpoints", "127.0.0.1:1", "digest", "--diff", "nowhere", "127.0.0.1:1")
     assert result.exit_code == 2
-    assert "'nowhere' is no data directory, not HOST:PORT and no node" in result.stderr
+    assert "'nowhere' is not a data directory, HOST:PORT or node name" in result.stderr
     assert "none answers at 127.0.0.1:1" in result.stderr

@@ -91,8 +91,7 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   if (is_notional_too_large(l, valued_at(l, o.side, o.price, t.stop_price), o.order_qty))
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
   if (limits) {
-    if (limits->max_order_qty && limits->max_order_qty < o.order_qty)
-      return R::ABOVE_MAX_ORDER_QTY_;
+    if (is_order_too_large(*limits, l, o.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
     if (limits->max_order_notional) {
       int64_t price = reach_of(s, l, o, t).worst;
       if (product(static_cast<i128>(price) * o.order_qty, l.scale64) >

@@ -6,15 +6,19 @@
 
 namespace lockstep {
 
+inline constexpr int kDisplayFlags =
+    AccountFlag::DISPLAY_POSITION_ | AccountFlag::DISPLAY_ORDER_QTY_;
+
 inline const char* fault_of(const AccountLimits& l) {
   auto [initial, maintenance] = margins_bp(l);
   constexpr int flags = AccountFlag::RETAIL_ | AccountFlag::PATTERN_DAY_TRADER_;
   constexpr uint32_t share_max = 1'000'000;
   if (l.account_type && !is_AccountType(l.account_type)) return "account_type";
-  if (l.flags & ~flags) return "flags";
+  if (l.flags & ~(flags | kDisplayFlags)) return "flags";
   if (l.credit_limit > kNotionalMax) return "credit_limit";
   if (l.max_position < 0 || l.max_position > (1ll << 62)) return "max_position";
-  if (l.max_order_qty < 0 || l.max_order_qty > kQtyMax) return "max_order_qty";
+  int64_t qty_max = l.flags & AccountFlag::DISPLAY_ORDER_QTY_ ? 1ll << 62 : kQtyMax;
+  if (l.max_order_qty < 0 || l.max_order_qty > qty_max) return "max_order_qty";
   if (l.max_order_notional > kNotionalMax) return "max_order_notional";
   if (l.collar_bp > 10'000) return "collar_bp";
   if (l.concentration_bp > share_max) return "concentration_bp";
@@ -38,6 +42,8 @@ inline void put_account_limits(State& s, const AccountLimits& limits) {
 inline Verdict judge(State& s, const SetAccountLimits& c) {
   AccountEntry* a = s.account(c.limits.account_id);
   if (!a) return refuse(R::UNKNOWN_ACCOUNT_);
+  if ((c.limits.flags & kDisplayFlags) && s.rules_version < kRules9)
+    return refuse(R::INVALID_FIELD_, "flags");
   std::string fault = fault_of(c.limits);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
   AccountLimits former = a->limits;

@@ -28,13 +28,27 @@ inline bool opens(const Line& line, const Change& c) {
   return c.qty > 0 && line.sell_qty + c.qty > line.qty;
 }
 
+// A quantity limit in base units of `l`. A displayed one counts millionths of a displayed unit.
+inline i128 base_limit(int64_t limit, bool is_displayed, const Listing& l) {
+  if (!is_displayed) return limit;
+  i128 scaled = limit;
+  for (int n = 0; n < l.instrument.qty_decimals; ++n) scaled *= 10;
+  return scaled / 1'000'000;
+}
+inline bool is_order_too_large(const AccountLimits& limits, const Listing& l, int64_t qty) {
+  return limits.max_order_qty &&
+         qty > base_limit(limits.max_order_qty, limits.flags & AccountFlag::DISPLAY_ORDER_QTY_, l);
+}
+
 inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask) {
   const Change& c = ask.change;
   Line& line = s.line(ask.account_id, c.instrument_id);
   if (limits.max_position && c.qty > 0) {
     i128 worst = c.side == Side::BUY_ ? line.qty + line.buy_qty + c.qty
                                       : line.sell_qty + c.qty - line.qty;
-    if (worst > limits.max_position) return R::POSITION_LIMIT_EXCEEDED_;
+    bool is_displayed = limits.flags & AccountFlag::DISPLAY_POSITION_;
+    if (worst > base_limit(limits.max_position, is_displayed, ask.listing))
+      return R::POSITION_LIMIT_EXCEEDED_;
   }
   auto adv = s.adv_qty.find(c.instrument_id);
   if (adv != s.adv_qty.end() && adv->second && limits.adv_bp && c.qty > 0 &&
@@ -141,7 +155,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   if (is_rate_exceeded(s, o->member_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
   const AccountLimits* limits = limits_of(s, o->account_id);
   if (!limits) return 0;
-  if (order_qty > o->order_qty && limits->max_order_qty && limits->max_order_qty < order_qty)
+  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty))
     return R::ABOVE_MAX_ORDER_QTY_;
   bool is_priced = price && o->ord_type != OrdType::PEGGED_;
   int64_t worst = is_priced ? judged_at(l, o->side, price) : reach_of(s, l, *o, terms).worst;

@@ -1,0 +1,107 @@
+"""Explain a rejected order with the figures behind it.
+
+A report's own text is fixed, so that it is the same on every replay. The figures are read
+afterwards, from the instrument and the account as they are then.
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+from exchange.client.aio import AsyncClient
+from exchange.client.decimals import decimal_of, decimal_price, max_order_value
+from exchange.client.errors import ClientError
+from exchange.client.messages import AccountLimits, ExecutionReport, Instrument, Portfolio
+from exchange.model.band import band_around
+from exchange.model.enums import ExecType
+from exchange.model.reject import RejectReason as R
+
+
+async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str:
+    """The reason for a rejection with its numbers; the report's text if none can be read."""
+    try:
+        instrument = await client.get_instrument(report.symbol)
+        portfolio, *_ = await client.portfolios(account=report.account)
+    except ClientError:
+        return report.text
+    # The report of a rejected replace describes the order as it was, not the request.
+    qty = value = None
+    if report.exec_type == ExecType.REJECTED.value:
+        qty = decimal_of(report.order_qty, instrument.qty_decimals)
+        if report.price:
+            value = qty * decimal_price(report.price) * instrument.contract_multiplier
+    figures = _of_instrument(instrument) | _of_account(portfolio, instrument, value)
+    figures |= _maximums(instrument, portfolio.limits, qty, value)
+    return figures.get(report.reject_reason, "{}").format(report.text)
+
+
+def qty_limit(limits: AccountLimits, name: str) -> str:
+    """An account's `max_position` or `max_order_qty`, marked if it counts smallest units."""
+    raw = getattr(limits, name)
+    return f"{raw} (smallest units)" if raw else getattr(limits, f"{name}_display") or "0"
+
+
+def _of_instrument(instrument: Instrument) -> dict[int, str]:
+    tick = decimal_price(instrument.tick_size)
+    lot = decimal_of(instrument.lot_size, instrument.qty_decimals)
+    least = decimal_of(instrument.min_order_qty, instrument.qty_decimals)
+    band = band_around(instrument.reference_price, instrument.static_band_bp)
+    low, high = map(decimal_price, band)
+    return {
+        R.PRICE_NOT_A_TICK_MULTIPLE: f"{{}} of {tick:f}",
+        R.QUANTITY_NOT_A_LOT_MULTIPLE: f"{{}} of {lot:f}",
+        R.BELOW_MIN_ORDER_QTY: f"{{}} of {least:f}",
+        R.PRICE_OUT_OF_BAND: f"{{}} of {low:f} to {high:f}",
+        **dict.fromkeys(
+            (R.INVALID_STOP_PRICE, R.INVALID_TRAIL, R.INVALID_PEG), f"{{}}; the tick is {tick:f}"
+        ),
+        **dict.fromkeys((R.INVALID_DISPLAY_QTY, R.INVALID_MIN_QTY), f"{{}}; the lot is {lot:f}"),
+    }
+
+
+def _of_account(
+    account: Portfolio, instrument: Instrument, value: Decimal | None
+) -> dict[int, str]:
+    limits, currency = account.limits, instrument.currency
+    power = next((row.buying_power for row in account.balances if row.currency == currency), "0")
+    held = [row for row in account.holdings if row.symbol == instrument.symbol]
+    free = decimal_of(sum(row.qty - row.open_sell_qty for row in held), instrument.qty_decimals)
+    needs = f"order needs {value:f} {currency} plus fees, " if value else ""
+    funds = f"{{}}: {needs}{power} {currency} available"
+    mark = decimal_price(instrument.last_px or instrument.reference_price)
+    return {
+        R.INSUFFICIENT_CASH: funds,
+        R.INSUFFICIENT_MARGIN: funds,
+        R.INSUFFICIENT_POSITION: f"{{}}: {free:f} available",
+        R.CREDIT_LIMIT_EXCEEDED: f"{{}} of {limits.credit_limit} {currency}",
+        R.POSITION_LIMIT_EXCEEDED: f"{{}} of {qty_limit(limits, 'max_position')}",
+        R.PRICE_OUTSIDE_COLLAR: f"{{}} of {limits.collar_bp or 500} bp around {mark:f}",
+        R.CONCENTRATION_EXCEEDED: f"{{}} of {limits.concentration_bp} bp of equity",
+        R.MARKET_IMPACT_TOO_LARGE: f"{{}}; the limit is {limits.adv_bp} bp",
+    }
+
+
+def _maximums(
+    instrument: Instrument, limits: AccountLimits, qty: Decimal | None, value: Decimal | None
+) -> dict[int, str]:
+    """Instruments and accounts share these two reasons, so say whose limit it was."""
+
+    def exceeded(what: str, asked: Decimal | None, listed: Decimal, own: Decimal, unit: str) -> str:
+        bounds = [
+            f"the {whose}'s maximum of {bound:f} {unit}"
+            for whose, bound in (("instrument", listed), ("account", own))
+            if bound and (asked is None or asked > bound)
+        ]
+        what += f" {asked:f}" if asked else ""
+        return f"{what} is above {(' and ' if asked else ' or ').join(bounds)}" if bounds else "{}"
+
+    decimals = instrument.qty_decimals
+    most = decimal_of(instrument.max_order_qty, decimals)
+    own_qty = Decimal(limits.max_order_qty_display or decimal_of(limits.max_order_qty, decimals))
+    own_value = Decimal(limits.max_order_notional or 0)
+    return {
+        R.ABOVE_MAX_ORDER_QTY: exceeded("quantity", qty, most, own_qty, instrument.symbol),
+        R.ABOVE_MAX_ORDER_NOTIONAL: exceeded(
+            "order value", value, max_order_value(instrument), own_value, instrument.currency
+        ),
+    }
