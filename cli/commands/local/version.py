@@ -22,9 +22,10 @@ def version(app: App) -> None:
     import platform
     import sysconfig
 
-    from cli.inspection.cluster_view import ask_all
+    from cli.inspection.cluster_view import ask_all, rules_of
     from exchange import __version__
     from exchange.model.built_from import why_absent
+    from exchange.model.rules_version import NEWEST_RULES
 
     view = app.drive(lambda: ask_all(app.connection))
     node = view.foremost
@@ -40,6 +41,8 @@ def version(app: App) -> None:
         "engine": node.engine if node else None,
         "codec": node.codec if node else None,
         "server_version": node.version if node else None,
+        "rules_version": rules_of(node)[0] if node and node.engine else None,
+        "newest_rules_version": rules_of(node)[1] if node else NEWEST_RULES,
         "node": node.name if node else None,
         "durability": node.durability if node else None,
     }

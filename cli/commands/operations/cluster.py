@@ -13,7 +13,15 @@ from cli.framework import exit_codes
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.times import LENGTH
-from cli.framework.verb import App, Verb, noun, reason_option, with_app, yes_option
+from cli.framework.verb import (
+    App,
+    Verb,
+    noun,
+    reason_option,
+    request_id_option,
+    with_app,
+    yes_option,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -162,6 +170,38 @@ def mode(app: App, mode: str, reason: str) -> None:
       exctl cluster mode pause --reason "month end"
     """
     _steer(app, lambda client: client.set_on_single_copy(mode, reason=reason))
+
+
+@cluster.command("upgrade", cls=Verb)
+@click.option("--yes", is_flag=True, help="Do not ask on a terminal.")
+@request_id_option
+@with_app
+def upgrade(app: App, yes: bool, request_id: str | None) -> None:
+    """Activate the newest rules version, on a cluster or a single node. Trading goes on.
+
+    Refused while a node runs an older build. Afterwards no node can go back to one.
+
+    \b
+    Examples:
+      exctl cluster upgrade
+    """
+    from cli.inspection.cluster_view import rules_of
+    from exchange.model.rules_version import NEWEST_RULES
+
+    nodes = [answer.nodes[0] for answer in ask_nodes(app).answers]
+    old = [f"{node.name} runs {node.version}" for node in nodes if rules_of(node)[1] < NEWEST_RULES]
+    if old:
+        warn(
+            f"NODE_TOO_OLD: cannot activate rules version {NEWEST_RULES}: {', '.join(old)}. "
+            "Start every node with the new build first"
+        )
+        sys.exit(exit_codes.REFUSED)
+    if all(node.rules_version < NEWEST_RULES for node in nodes):
+        impact = f"rules version {NEWEST_RULES} ends the possibility to go back to an older build"
+        confirm(impact, "upgrade", yes=yes or not sys.stdin.isatty())
+    done = app.run(lambda client: client.upgrade_rules(request_id=request_id))
+    changed = "yes" if done.changed else "no, it was active already"
+    app.output.record(done, {"rules version": done.rules_version, "changed": changed})
 
 
 # The primary, also while it serves no orders; where it does not answer, a data node that does.

@@ -27,6 +27,13 @@ def _own(cell: Callable[[NodeStatus], object]) -> Callable[[NodeStatus], object]
     return lambda node: cell(node) if node.version else None
 
 
+def _rules(node: NodeStatus) -> str:
+    from cli.inspection.cluster_view import rules_of
+
+    active, newest = rules_of(node)
+    return f"{active if node.engine else '-'}/{newest}"
+
+
 CELLS: dict[str, Callable[[NodeStatus], object]] = {
     "node": lambda node: node.name,
     "role": lambda node: node.role,
@@ -49,15 +56,16 @@ CELLS: dict[str, Callable[[NodeStatus], object]] = {
     "pending": lambda node: node.pending_commands,
     "readers": lambda node: node.subscribers,
     "version": lambda node: node.version,
+    "rules": _own(_rules),
     "engine": lambda node: node.engine,
 }
 """What stands in a column; None = not known."""
 
 _HEAD = dict.fromkeys(("node", "role", "endpoint", "pid", "healthy", "epoch", "durable"), False)
 _REST = ("committed", "applied", "digest", "behind", "memory", "queued", "disk free", "version")
-CLUSTER = {**_HEAD, "lag ms": False, "in sync": True, **dict.fromkeys(_REST, True)}
+CLUSTER = {**_HEAD, "lag ms": False, "in sync": True, **dict.fromkeys(_REST, True), "rules": True}
 _REST_OF_ONE = ("applied", "day", "pending", "readers", "disk free", "version", "engine")
-SINGLE = {**_HEAD, "open orders": False, **dict.fromkeys(_REST_OF_ONE, True)}
+SINGLE = {**_HEAD, "open orders": False, **dict.fromkeys(_REST_OF_ONE, True), "rules": True}
 """Columns in their order; True = only with --wide. The others fit a terminal of 80 characters."""
 
 wide_option = click.option("--wide", is_flag=True, help="All columns.")
@@ -125,6 +133,11 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
         if view.register is not None:
             _tell_register(app, view.register)
+        if (first := view.foremost) and 0 < first.rules_version < first.newest_rules_version:
+            click.echo(
+                f"rules version {first.rules_version} is active; `exctl cluster upgrade` "
+                f"activates version {first.newest_rules_version}"
+            )
         for node in view.nodes:
             for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
                 app.output.note(f"alarm on {node.name}: {alarm}")
