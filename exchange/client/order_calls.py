@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncGenerator
+
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Order
 from exchange.client import commands
@@ -221,22 +223,36 @@ class OrderCalls(ReferenceDataCalls):
                 begun, see `ResumingStream`.
             member: whose; only an operator may name one.
         """
+        return ResumingStream(self.execution_pages(start_seq, member=member), _in_order, start_seq)
+
+    def execution_pages(
+        self, start_seq: int = 0, *, member: str = ""
+    ) -> AsyncGenerator[pb.SubscribeExecutionsResponse, None]:
+        """As `executions`, by whole messages with their `seq`. Close it with `aclose`."""
 
         def open_stream(seq: int) -> Call[pb.SubscribeExecutionsResponse]:
             request = pb.SubscribeExecutionsRequest(start_seq=seq, member=member)
             return self._orders.SubscribeExecutions(request, metadata=self._metadata)
 
-        return ResumingStream(messages_of(self, open_stream, start_seq), _in_order, start_seq)
+        return messages_of(self, open_stream, start_seq)
 
-    def order_session(self, *, cancel_on_disconnect: bool = False) -> OrderSession:
+    def order_session(
+        self, *, cancel_on_disconnect: bool = False, reconnect: bool = True
+    ) -> OrderSession:
         """A session for many commands at a time: `async with client.order_session() as session`.
 
         Args:
             cancel_on_disconnect: the exchange cancels the orders of the session when it ends,
                 however it ends; commands are then not repeated on another connection.
+            reconnect: False ends the session with its connection, for callers that decide
+                themselves what to send again.
         """
         return OrderSession(
-            self, self._orders, self._metadata, cancel_on_disconnect=cancel_on_disconnect
+            self,
+            self._orders,
+            self._metadata,
+            cancel_on_disconnect=cancel_on_disconnect,
+            reconnect=reconnect,
         )
 
     async def _base_units(self, symbol: str, qty: Number) -> int:

@@ -89,6 +89,7 @@ class OrderSession:
         metadata: Metadata,
         *,
         cancel_on_disconnect: bool,
+        reconnect: bool = True,
     ) -> None:
         self.logon = pb.LogonAck()
         self.reconnects = 0
@@ -96,6 +97,7 @@ class OrderSession:
         self._stub = stub
         self._metadata = metadata
         self._cancel_on_disconnect = cancel_on_disconnect
+        self._reconnect = reconnect and not cancel_on_disconnect
         self._call: SessionCall | None = None
         self._line = caller.line
         self._silent_looks = 0
@@ -300,10 +302,10 @@ class OrderSession:
         return Attempts("", now + self._caller.timeout_s, random.Random())
 
     async def _again(self, fault: Fault) -> SessionCall:
-        if self._cancel_on_disconnect:
+        self._caller.failed(fault, self._line)
+        if not self._reconnect:
             raise UnavailableError(fault)
         attempts = self._attempts()
-        self._caller.failed(fault, self._line)
         await asyncio.sleep(attempts.wait_s(fault, asyncio.get_running_loop().time()))
         call = await self._log_on(attempts)
         self.reconnects += 1

@@ -67,7 +67,7 @@ class Acceptor(Generic[User]):
         comp_id: str,
         host: Host[User],
         *,
-        tls: Callable[[], ssl.SSLContext] | None = None,
+        tls: ssl.SSLContext | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.connections: dict[str, Connection] = {}
@@ -130,7 +130,7 @@ class Acceptor(Generic[User]):
                 accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 accepted.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
                 await asyncio.get_running_loop().connect_accepted_socket(
-                    lambda: connection, accepted, ssl=self._tls() if self._tls else None
+                    lambda: connection, accepted, ssl=self._tls
                 )
                 logon = self._checked(await connection.first)
                 user, journal = await self._admit(logon, connection)
