@@ -64,6 +64,7 @@ _WILD: dict[str, st.SearchStrategy[Any]] = {
     "id": IDS,
     "name": NAMES,
     "text": TEXTS,
+    "blob": st.binary(max_size=300),
 }
 
 

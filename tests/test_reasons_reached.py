@@ -18,7 +18,9 @@ from exchange.engine.reference.snapshot.canonical import decode_state, encode_st
 from exchange.model import command as c
 from exchange.model.enums import CancelReason
 from exchange.model.event import AdminRejected, CancelRejected, Event, Rejected
+from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.reject import RejectReason as R
+from exchange.model.transfer import Transfer, TransferLeg
 from tests.recorder import ABC, Recorder, buy, order
 
 FOLDER = Path(__file__).parent / "scenarios"
@@ -67,6 +69,11 @@ CASES: dict[R, Callable[[Recorder], list[Event]]] = {
     R.NAME_EXISTS: lambda v: v.send(c.CreateMember("m1", v.request_id(), "op")),
     R.LIMIT_REACHED: _without_ids_left,
     R.POSITIONS_EXIST: _rescaled,
+    R.UNKNOWN_RECORD: lambda v: v.send(DeleteRecord(-1, "n", "k", "x", "op")),
+    R.VERSION_MISMATCH: lambda v: v.send(PutRecord(7, "n", "k", b"", "x", "op")),
+    R.TRANSFER_UNBALANCED: lambda v: v.send(
+        Transfer(1, (TransferLeg(1, 0, 5, 0, "USD"),), "x", "op", "why")
+    ),
 }
 
 

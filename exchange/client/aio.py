@@ -4,17 +4,27 @@ from __future__ import annotations
 
 from typing import Self
 
+from exchange.client.asset_calls import AssetCalls
 from exchange.client.auction_calls import AuctionCalls
 from exchange.client.cluster_calls import ClusterCalls
 from exchange.client.dark_calls import DarkCalls
 from exchange.client.ledger_calls import LedgerCalls
 from exchange.client.market_data_calls import MarketDataCalls
 from exchange.client.order_calls import OrderCalls
+from exchange.client.record_calls import RecordCalls
 from exchange.client.risk_calls import RiskCalls
 
 
 class AsyncClient(
-    OrderCalls, MarketDataCalls, AuctionCalls, RiskCalls, DarkCalls, LedgerCalls, ClusterCalls
+    OrderCalls,
+    MarketDataCalls,
+    AuctionCalls,
+    RiskCalls,
+    DarkCalls,
+    AssetCalls,
+    RecordCalls,
+    LedgerCalls,
+    ClusterCalls,
 ):
     """A client of the exchange for asyncio. Arguments: see `exchange.client.caller.Caller`.
 

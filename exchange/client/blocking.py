@@ -307,6 +307,13 @@ class Client:
     portfolios = _blocking(AsyncClient.portfolios)
     ledger_entries = _blocking(AsyncClient.ledger_entries)
     ledger_balances = _blocking(AsyncClient.ledger_balances)
+    put_record = _blocking(AsyncClient.put_record)
+    delete_record = _blocking(AsyncClient.delete_record)
+    get_record = _blocking(AsyncClient.get_record)
+    list_records = _blocking(AsyncClient.list_records)
+    transfer = _blocking(AsyncClient.transfer)
+    set_withdrawal_hold = _blocking(AsyncClient.set_withdrawal_hold)
+
     set_dark_rules = _blocking(AsyncClient.set_dark_rules)
     dark_book = _blocking(AsyncClient.dark_book)
     status = _blocking(AsyncClient.status)

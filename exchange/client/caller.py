@@ -27,11 +27,13 @@ from exchange.model.instrument import NAME_PATTERN
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
+    from exchange.api.v1.asset_service_pb2_grpc import AssetServiceAsyncStub
     from exchange.api.v1.cluster_service_pb2_grpc import ClusterServiceAsyncStub
     from exchange.api.v1.dark_service_pb2_grpc import DarkServiceAsyncStub
     from exchange.api.v1.ledger_service_pb2_grpc import LedgerServiceAsyncStub
     from exchange.api.v1.market_data_service_pb2_grpc import MarketDataServiceAsyncStub
     from exchange.api.v1.order_service_pb2_grpc import OrderServiceAsyncStub
+    from exchange.api.v1.record_service_pb2_grpc import RecordServiceAsyncStub
     from exchange.api.v1.reference_data_service_pb2_grpc import ReferenceDataServiceAsyncStub
     from exchange.api.v1.risk_service_pb2_grpc import RiskServiceAsyncStub
 
@@ -144,6 +146,8 @@ class Caller:
         self._admin: AdminServiceAsyncStub = route.stub("admin")
         self._risk: RiskServiceAsyncStub = route.stub("risk")
         self._dark: DarkServiceAsyncStub = route.stub("dark")
+        self._assets: AssetServiceAsyncStub = route.stub("assets")
+        self._records: RecordServiceAsyncStub = route.stub("records")
         self._ledger: LedgerServiceAsyncStub = route.stub("ledger")
         self._cluster: ClusterServiceAsyncStub = route.stub("cluster")
 

@@ -19,6 +19,7 @@ from exchange.api.v1.admin_service_pb2 import (
     Member,
     TradingRules,
 )
+from exchange.api.v1.asset_service_pb2 import TransferLeg
 from exchange.api.v1.cluster_service_pb2 import (
     CompareDigestsResponse,
     CreateSnapshotResponse,
@@ -58,6 +59,7 @@ from exchange.api.v1.order_service_pb2 import (
     Position,
     ReplaceOrder,
 )
+from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.risk_service_pb2 import (
     AccountLimits,
     Balance,
@@ -109,6 +111,7 @@ __all__ = [
     "Position",
     "PriceLevel",
     "PromoteDrResponse",
+    "Record",
     "Register",
     "ReplaceOrder",
     "ResponseHeader",
@@ -121,6 +124,7 @@ __all__ = [
     "TradingNotice",
     "TradingRules",
     "TradingStatus",
+    "TransferLeg",
     "as_dict",
 ]
 

@@ -20,11 +20,13 @@ from typing import TYPE_CHECKING, Any, cast
 import grpc
 
 from exchange.api.v1.admin_service_pb2_grpc import AdminServiceStub
+from exchange.api.v1.asset_service_pb2_grpc import AssetServiceStub
 from exchange.api.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from exchange.api.v1.dark_service_pb2_grpc import DarkServiceStub
 from exchange.api.v1.ledger_service_pb2_grpc import LedgerServiceStub
 from exchange.api.v1.market_data_service_pb2_grpc import MarketDataServiceStub
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
+from exchange.api.v1.record_service_pb2_grpc import RecordServiceStub
 from exchange.api.v1.reference_data_service_pb2_grpc import ReferenceDataServiceStub
 from exchange.api.v1.risk_service_pb2_grpc import RiskServiceStub
 from exchange.client.endpoints import (
@@ -46,6 +48,8 @@ STUBS = {
     "admin": AdminServiceStub,
     "risk": RiskServiceStub,
     "dark": DarkServiceStub,
+    "assets": AssetServiceStub,
+    "records": RecordServiceStub,
     "ledger": LedgerServiceStub,
     "cluster": ClusterServiceStub,
 }

@@ -16,6 +16,7 @@ from exchange.engine.risk_pages import BEGINNING, RiskPlace
 from exchange.engine.risk_views import PortfolioView, RiskView, TradeView
 from exchange.model.event import OrderState
 from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.record_store import StoredRecord
 from exchange.model.terms import NO_TERMS, OrderTerms
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 
@@ -250,6 +251,11 @@ class Engine(Protocol):
 
     def risk_settings(self, after: RiskPlace = BEGINNING, limit: int = 0) -> RiskView:
         """Limits, fees, figures and restricted list behind a place; `limit` rows, 0 = all."""
+
+    def records(
+        self, namespace: str = "", start_key: str = "", limit: int = 0
+    ) -> list[StoredRecord]:
+        """Records of a namespace ("" = of all) from a key on, in order; `limit` 0 = all."""
 
     def venue_cash(self) -> list[tuple[str, int]]:
         """What the venue got in fees, by currency, cash units."""

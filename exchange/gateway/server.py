@@ -20,11 +20,13 @@ from prometheus_client import REGISTRY, CollectorRegistry
 
 from exchange.api.v1 import (
     admin_service_pb2,
+    asset_service_pb2,
     cluster_service_pb2,
     dark_service_pb2,
     ledger_service_pb2,
     market_data_service_pb2,
     order_service_pb2,
+    record_service_pb2,
     reference_data_service_pb2,
     risk_service_pb2,
 )
@@ -43,12 +45,14 @@ from exchange.gateway.metrics import call_metrics
 from exchange.gateway.ports import Core, StatusCore
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.services.admin_servicer import AdminServicer
+from exchange.gateway.services.asset_servicer import AssetServicer
 from exchange.gateway.services.cluster_servicer import ClusterServicer
 from exchange.gateway.services.dark_servicer import DarkServicer
 from exchange.gateway.services.ledger_servicer import LedgerServicer
 from exchange.gateway.services.live_reader import HEARTBEAT_S
 from exchange.gateway.services.market_data_servicer import MarketDataServicer
 from exchange.gateway.services.order_servicer import OrderServicer, SessionBounds
+from exchange.gateway.services.record_servicer import RecordServicer
 from exchange.gateway.services.reference_data_servicer import ReferenceDataServicer
 from exchange.gateway.services.risk_servicer import RiskServicer
 from exchange.gateway.session.codec_choice import build_codec
@@ -94,6 +98,8 @@ MARKET_MODULES: tuple[Any, ...] = (
     admin_service_pb2,
     risk_service_pb2,
     dark_service_pb2,
+    asset_service_pb2,
+    record_service_pb2,
     ledger_service_pb2,
 )
 
@@ -295,6 +301,8 @@ def _market_services(
         Bound(_service(admin_service_pb2, "AdminService"), admin, trading, for_operators=True),
         Bound(_service(risk_service_pb2, "RiskService"), RiskServicer(core), trading),
         Bound(_service(dark_service_pb2, "DarkService"), dark, reading),
+        Bound(_service(asset_service_pb2, "AssetService"), AssetServicer(core), trading),
+        Bound(_service(record_service_pb2, "RecordService"), RecordServicer(core), trading),
         Bound(_service(ledger_service_pb2, "LedgerService"), LedgerServicer(core), reading),
     )
 

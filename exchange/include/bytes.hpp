@@ -101,6 +101,10 @@ struct Pen {
   void i64(int64_t v) { raw(&v, 8); }
   void u128(lockstep::u128 v) { raw(&v, 16); }
   void i256(const Int256& v) { raw(v.w, 32); }
+  void blob(std::string_view v) {
+    u16(static_cast<uint16_t>(v.size()));
+    if (!v.empty()) raw(v.data(), v.size());
+  }
   // At most 255 bytes.
   [[gnu::always_inline]] void str(std::string_view v) {
     *at++ = static_cast<uint8_t>(v.size());
@@ -202,6 +206,13 @@ class In {
     return true;
   }
 
+  bool blob(std::string_view& to, size_t longest, const char* field) {
+    size_t n = left() < 2 ? longest + 1 : u16();
+    if (n > longest || n > left()) return fail(std::string(field) + ": its length does not fit");
+    to = {reinterpret_cast<const char*>(at_), n};
+    at_ += n;
+    return true;
+  }
   uint16_t u16() { return take<uint16_t>(); }
   uint64_t u64() { return take<uint64_t>(); }
   void skip(size_t n) { at_ += n; }

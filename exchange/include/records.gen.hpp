@@ -11,6 +11,9 @@ namespace lockstep {
 inline constexpr uint32_t kRules8 = 8;
 inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kNewestRules = 9;
+inline constexpr uint32_t kRecordsMax = 1000000;
+inline constexpr uint32_t kRecordBytesMax = 268435456;
+inline constexpr uint32_t kLegsMax = 500;
 inline constexpr uint64_t kLateNamesNs = 60000000000ull;
 inline constexpr uint64_t kLateRequestsNs = 86400000000000ull;
 
@@ -99,9 +102,9 @@ enum : int { REQUESTED_ = 1, MASS_CANCEL_ = 2, UNFILLED_REMAINDER_ = 3, FOK_NOT_
 constexpr bool is_CancelReason(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 15 || v == 16 || v == 17 || v == 18 || v == 19 || v == 20 || v == 21 || v == 22 || v == 25 || v == 26 || v == 30 || v == 31; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 680 || v == 681 || v == 682; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -123,14 +126,14 @@ enum : int { CALLED_ = 1, MET_ = 2, LIQUIDATED_ = 3 };
 constexpr bool is_MarginCallStatus(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, ACTIVATE_RULES_ = 90 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, ACTIVATE_RULES_ = 90 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 90; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 90; }
 
 namespace EventKind {
-enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RULES_ACTIVATED_ = 90, REQUEUED_ = 99 };
+enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, RULES_ACTIVATED_ = 90, REQUEUED_ = 99 };
 }
-constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 90 || v == 99; }
+constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 90 || v == 99; }
 
 struct NewOrder {
   uint32_t member_id{};
@@ -1567,6 +1570,165 @@ inline bool get(In& in, ActivateRules& r) {
   if (!in.need(4, "ActivateRules")) return false;
   r.version = load<uint32_t>(in.at());
   in.skip(4);
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct PutRecord {
+  int64_t expected_version{};
+  std::string_view namespace_{};
+  std::string_view key{};
+  std::string_view value{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const PutRecord&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const PutRecord& r) {
+  out.i64(r.expected_version);
+  out.str(r.namespace_);
+  out.str(r.key);
+  out.blob(r.value);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, PutRecord& r) {
+  if (!in.need(8, "PutRecord")) return false;
+  r.expected_version = load<int64_t>(in.at());
+  in.skip(8);
+  if (!in.str(r.namespace_, 32, true, "namespace")) return false;
+  if (!in.str(r.key, 200, false, "key")) return false;
+  if (!in.blob(r.value, 16384, "value")) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct DeleteRecord {
+  int64_t expected_version{};
+  std::string_view namespace_{};
+  std::string_view key{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const DeleteRecord&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const DeleteRecord& r) {
+  out.i64(r.expected_version);
+  out.str(r.namespace_);
+  out.str(r.key);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, DeleteRecord& r) {
+  if (!in.need(8, "DeleteRecord")) return false;
+  r.expected_version = load<int64_t>(in.at());
+  in.skip(8);
+  if (!in.str(r.namespace_, 32, true, "namespace")) return false;
+  if (!in.str(r.key, 200, false, "key")) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct TransferLeg {
+  uint32_t account_id{};
+  uint32_t instrument_id{};
+  Int256 amount{};
+  int64_t price{};
+  std::string_view currency{};
+  bool operator==(const TransferLeg&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const TransferLeg& r) {
+  out.u32(r.account_id);
+  out.u32(r.instrument_id);
+  out.i256(r.amount);
+  out.i64(r.price);
+  out.str(r.currency);
+}
+inline bool get(In& in, TransferLeg& r) {
+  if (!in.need(48, "TransferLeg")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.instrument_id = load<uint32_t>(in.at() + 4);
+  r.amount = load<Int256>(in.at() + 8);
+  r.price = load<int64_t>(in.at() + 40);
+  in.skip(48);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
+
+struct Transfer {
+  uint8_t allow_overdraft{};
+  std::vector<TransferLeg> legs{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  std::string_view reason{};
+  bool operator==(const Transfer&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const Transfer& r) {
+  out.u8(r.allow_overdraft);
+  out.u16(static_cast<uint16_t>(r.legs.size()));
+  for (const auto& item : r.legs) put(out, item);
+  out.str(r.request_id);
+  out.str(r.operator_);
+  out.str(r.reason);
+}
+inline bool get(In& in, Transfer& r) {
+  if (!in.need(1, "Transfer")) return false;
+  r.allow_overdraft = load<uint8_t>(in.at());
+  in.skip(1);
+  {
+    int count = in.count("TransferLeg");
+    if (count < 0) return false;
+    r.legs.resize(static_cast<size_t>(count));
+    for (auto& each : r.legs)
+      if (!get(in, each)) return false;
+  }
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str(r.reason, 200, false, "reason")) return false;
+  return true;
+}
+
+struct WithdrawalHold {
+  uint32_t account_id{};
+  u128 amount{};
+  std::string_view currency{};
+  bool operator==(const WithdrawalHold&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const WithdrawalHold& r) {
+  out.u32(r.account_id);
+  out.u128(r.amount);
+  out.str(r.currency);
+}
+inline bool get(In& in, WithdrawalHold& r) {
+  if (!in.need(20, "WithdrawalHold")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.amount = load<u128>(in.at() + 4);
+  in.skip(20);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
+
+struct SetWithdrawalHold {
+  WithdrawalHold hold{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const SetWithdrawalHold&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const SetWithdrawalHold& r) {
+  put(out, r.hold);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, SetWithdrawalHold& r) {
+  if (!in.need(0, "SetWithdrawalHold")) return false;
+  if (!get(in, r.hold)) return false;
   if (!in.str(r.request_id, 36, true, "request_id")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
   return true;
@@ -3013,6 +3175,71 @@ inline bool get(In& in, Requeued& r) {
   return true;
 }
 
+struct StoredRecord {
+  uint64_t version{};
+  uint64_t ts_ns{};
+  std::string_view namespace_{};
+  std::string_view key{};
+  std::string_view value{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const StoredRecord&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const StoredRecord& r) {
+  out.u64(r.version);
+  out.u64(r.ts_ns);
+  out.str(r.namespace_);
+  out.str(r.key);
+  out.blob(r.value);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, StoredRecord& r) {
+  if (!in.need(16, "StoredRecord")) return false;
+  r.version = load<uint64_t>(in.at());
+  r.ts_ns = load<uint64_t>(in.at() + 8);
+  in.skip(16);
+  if (!in.str(r.namespace_, 32, true, "namespace")) return false;
+  if (!in.str(r.key, 200, false, "key")) return false;
+  if (!in.blob(r.value, 16384, "value")) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct RecordChanged {
+  uint8_t deleted{};
+  StoredRecord record{};
+  bool operator==(const RecordChanged&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RecordChanged& r) {
+  out.u8(r.deleted);
+  put(out, r.record);
+}
+inline bool get(In& in, RecordChanged& r) {
+  if (!in.need(1, "RecordChanged")) return false;
+  r.deleted = load<uint8_t>(in.at());
+  in.skip(1);
+  if (!get(in, r.record)) return false;
+  return true;
+}
+
+struct WithdrawalHoldChanged {
+  WithdrawalHold hold{};
+  bool operator==(const WithdrawalHoldChanged&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const WithdrawalHoldChanged& r) {
+  put(out, r.hold);
+}
+inline bool get(In& in, WithdrawalHoldChanged& r) {
+  if (!in.need(0, "WithdrawalHoldChanged")) return false;
+  if (!get(in, r.hold)) return false;
+  return true;
+}
+
 struct HeadRow {
   uint64_t applied_index{};
   uint64_t next_event_seq{};
@@ -4124,6 +4351,8 @@ constexpr uint8_t kind_of(const DarkIndication*) { return 71; }
 constexpr uint8_t kind_of(const DarkCrossed*) { return 72; }
 constexpr uint8_t kind_of(const RulesActivated*) { return 90; }
 constexpr uint8_t kind_of(const Requeued*) { return 99; }
+constexpr uint8_t kind_of(const RecordChanged*) { return 100; }
+constexpr uint8_t kind_of(const WithdrawalHoldChanged*) { return 101; }
 
 // Decodes the content of a command record and hands it to `visit`; false and a reason in
 // `in` where it is no command.
@@ -4381,6 +4610,34 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
     case 90: {
       ActivateRules command;
       if (!get(in, command) || !in.at_end("ActivateRules")) return false;
+      visit(command);
+      return true;
+    }
+    case 100: {
+      if (rules_version < 9) break;
+      PutRecord command;
+      if (!get(in, command) || !in.at_end("PutRecord")) return false;
+      visit(command);
+      return true;
+    }
+    case 101: {
+      if (rules_version < 9) break;
+      DeleteRecord command;
+      if (!get(in, command) || !in.at_end("DeleteRecord")) return false;
+      visit(command);
+      return true;
+    }
+    case 102: {
+      if (rules_version < 9) break;
+      Transfer command;
+      if (!get(in, command) || !in.at_end("Transfer")) return false;
+      visit(command);
+      return true;
+    }
+    case 103: {
+      if (rules_version < 9) break;
+      SetWithdrawalHold command;
+      if (!get(in, command) || !in.at_end("SetWithdrawalHold")) return false;
       visit(command);
       return true;
     }

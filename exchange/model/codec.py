@@ -129,6 +129,8 @@ def encode_command(command: Command, session_id: int = 0) -> bytes:
     kind = COMMAND_KIND[type(command)]
     content = COMMANDS[kind].encode(command)
     length = RECORD_HEAD_SIZE + len(content)
+    if length >> 16:
+        raise CodecError(f"{type(command).__name__}: {length} bytes, at most 65535 fit")
     return _RECORD_HEAD.pack(length, kind, RECORD_VERSION, session_id) + content
 
 

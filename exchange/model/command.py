@@ -18,9 +18,11 @@ from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, Se
 from exchange.model.corporate_action import SplitInstrument
 from exchange.model.dark import SetDarkRules
 from exchange.model.instrument import ALL_FIELDS, Instrument
+from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.risk_command import RiskCommand
 from exchange.model.rules_version import ActivateRules
 from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.transfer import SetWithdrawalHold, Transfer
 
 
 class CommandKind(IntEnum):
@@ -73,6 +75,11 @@ class CommandKind(IntEnum):
     EMERGENCY_CLOSE = 70
 
     SET_DARK_RULES = 80
+
+    PUT_RECORD = 100
+    DELETE_RECORD = 101
+    TRANSFER = 102
+    SET_WITHDRAWAL_HOLD = 103
 
     ACTIVATE_RULES = 90
 
@@ -376,4 +383,8 @@ Command = (
     | SetIndex
     | RiskCommand
     | SetDarkRules
+    | PutRecord
+    | DeleteRecord
+    | Transfer
+    | SetWithdrawalHold
 )

@@ -30,9 +30,11 @@ from exchange.model.corporate_action import InstrumentSplit
 from exchange.model.dark import DarkEvent
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
+from exchange.model.record_store import RecordChanged
 from exchange.model.risk_event import RiskEvent
 from exchange.model.rules_version import RulesActivated
 from exchange.model.terms import OrderTerms
+from exchange.model.transfer import WithdrawalHoldChanged
 
 
 class EventKind(IntEnum):
@@ -95,6 +97,9 @@ class EventKind(IntEnum):
     DARK_RULES_CHANGED = 70
     DARK_INDICATION = 71
     DARK_CROSSED = 72
+
+    RECORD_CHANGED = 100
+    WITHDRAWAL_HOLD_CHANGED = 101
 
     RULES_ACTIVATED = 90
     REQUEUED = 99
@@ -404,4 +409,6 @@ Event = (
     | ClosingPrice
     | RiskEvent
     | DarkEvent
+    | RecordChanged
+    | WithdrawalHoldChanged
 )

@@ -13,6 +13,7 @@ nested records, the lists of nested records, the strings.
 | id        | 1 + n  | length, then n <= 36 bytes of printable ASCII                    |
 | name      | 1 + n  | the same, n <= 32                                                |
 | text      | 1 + n  | length, then n <= 200 bytes of UTF-8                             |
+| blob      | 2 + n  | length, then n <= 16,384 bytes; ordered among the strings        |
 | list      | 2 + n  | number of nested records, then each; a tuple in the class        |
 
 Decoding is strict: what does not decode to the last byte is a `CodecError`, never a guess.
@@ -25,6 +26,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from exchange.model.record_store import VALUE_BYTES_MAX
 from exchange.model.units import CL_ORD_ID_MAX, NAME_MAX, TEXT_MAX
 
 FIXED_CODES = {
@@ -40,7 +42,7 @@ WIDE_CODES = {"u128": (16, False), "i256": (32, True)}
 LIST_MAX = 3_000
 """Records of a list; with the widest of them a log record still fits its 16-bit length."""
 
-STRING_MAX = {"id": CL_ORD_ID_MAX, "name": NAME_MAX, "text": TEXT_MAX}
+STRING_MAX = {"id": CL_ORD_ID_MAX, "name": NAME_MAX, "text": TEXT_MAX, "blob": VALUE_BYTES_MAX}
 
 R = TypeVar("R", bound=msgspec.Struct)
 
@@ -182,7 +184,11 @@ def _decode_list(
     return tuple(values), at
 
 
-def _encode_string(value: str, kind: str, name: str) -> bytes:
+def _encode_string(value: str | bytes, kind: str, name: str) -> bytes:
+    if isinstance(value, bytes):
+        if kind != "blob" or len(value) > VALUE_BYTES_MAX:
+            raise CodecError(f"{name}: {len(value)} raw bytes do not fit")
+        return len(value).to_bytes(2, "little") + value
     try:
         raw = value.encode("utf-8")
     except UnicodeEncodeError as error:
@@ -194,7 +200,14 @@ def _encode_string(value: str, kind: str, name: str) -> bytes:
     return bytes((len(raw),)) + raw
 
 
-def _decode_string(data: bytes, at: int, stop: int, kind: str, name: str) -> tuple[str, int]:
+def _decode_string(
+    data: bytes, at: int, stop: int, kind: str, name: str
+) -> tuple[str | bytes, int]:
+    if kind == "blob":
+        size = int.from_bytes(data[at : at + 2], "little")
+        if at + 2 + size > stop or size > VALUE_BYTES_MAX:
+            raise CodecError(f"{name}: its length does not fit")
+        return bytes(data[at + 2 : at + 2 + size]), at + 2 + size
     if at >= stop:
         raise CodecError(f"{name}: missing")
     size = data[at]

@@ -20,10 +20,18 @@ from exchange.model.event import EventKind as E
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.layout import Layout
 from exchange.model.order_record import ORDER_STATE as ORDER_STATE  # noqa: PLC0414 - a table here
+from exchange.model.record_store import DeleteRecord, PutRecord, RecordChanged, StoredRecord
 from exchange.model.risk_records import RISK_COMMANDS, RISK_EVENTS
 from exchange.model.rules_version import ActivateRules, RulesActivated
 from exchange.model.terms import ChangedTerms, OrderTerms
 from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules
+from exchange.model.transfer import (
+    SetWithdrawalHold,
+    Transfer,
+    TransferLeg,
+    WithdrawalHold,
+    WithdrawalHoldChanged,
+)
 
 RECORD_VERSION = 1
 """Version written today, for every kind."""
@@ -59,6 +67,13 @@ CHANGED_TERMS = Layout(
     ChangedTerms,
     "stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64,display_qty i64",
 )
+
+_WRITE = "namespace name, key text, value blob, request_id id, operator name"
+STORED_RECORD = Layout(StoredRecord, f"version u64, ts_ns u64, {_WRITE}")
+TRANSFER_LEG = Layout(
+    TransferLeg, "account_id u32, instrument_id u32, amount i256, price i64, currency name"
+)
+WITHDRAWAL_HOLD = Layout(WithdrawalHold, "account_id u32, amount u128, currency name")
 
 _MEMBERSHIP = (
     "version u64, generation u32, epoch u64, primary name, on_single_copy name,"
@@ -136,6 +151,14 @@ COMMANDS: dict[int, Layout[Any]] = {
     **RISK_COMMANDS,
     C.SET_DARK_RULES: Layout(
         d.SetDarkRules, "rules record, request_id id, operator name", DARK_RULES
+    ),
+    C.PUT_RECORD: Layout(PutRecord, f"expected_version i64, {_WRITE}"),
+    C.DELETE_RECORD: Layout(
+        DeleteRecord, "expected_version i64, namespace name, key text, request_id id, operator name"
+    ),
+    C.TRANSFER: Layout(Transfer, f"allow_overdraft u8, legs list, {_PER_CLASS}", TRANSFER_LEG),
+    C.SET_WITHDRAWAL_HOLD: Layout(
+        SetWithdrawalHold, "hold record, request_id id, operator name", WITHDRAWAL_HOLD
     ),
 }
 
@@ -258,6 +281,8 @@ EVENTS: dict[int, Layout[Any]] = {
     E.DARK_RULES_CHANGED: Layout(d.DarkRulesChanged, "rules record", DARK_RULES),
     E.DARK_INDICATION: Layout(d.DarkIndication, "instrument_id u32, side u8, qty i64"),
     E.DARK_CROSSED: Layout(d.DarkCrossed, "instrument_id u32, price i64, volume u128"),
+    E.RECORD_CHANGED: Layout(RecordChanged, "deleted u8, record record", STORED_RECORD),
+    E.WITHDRAWAL_HOLD_CHANGED: Layout(WithdrawalHoldChanged, "hold record", WITHDRAWAL_HOLD),
 }
 
 COMMAND_KIND: dict[type, C] = {row.record: C(kind) for kind, row in COMMANDS.items()}

@@ -126,6 +126,10 @@ class RejectReason(IntEnum):
     SPLIT_OUT_OF_RANGE = 672
     TRADE_FINAL = 673
 
+    UNKNOWN_RECORD = 680
+    VERSION_MISMATCH = 681
+    TRANSFER_UNBALANCED = 682
+
 
 TEXT: dict[RejectReason, str] = {
     RejectReason.UNKNOWN_MEMBER: "no such member; see `exctl member list`",
@@ -226,5 +230,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.SPLIT_NOT_ALLOWED: "only equities and crypto can be split",
     RejectReason.SPLIT_OUT_OF_RANGE: "the split would put a price or position out of range",
     RejectReason.TRADE_FINAL: "the trade is final: its instrument has since changed or retired",
+    RejectReason.UNKNOWN_RECORD: "no such record",
+    RejectReason.VERSION_MISMATCH: "the record is not at the expected version; read it again",
+    RejectReason.TRANSFER_UNBALANCED: "the legs must sum to zero in each asset and instrument",
 }
 """One sentence a reason, complete (a test compares it with the enum)."""

@@ -31,6 +31,8 @@ def specimen(layout: Layout[Any], bytes_from: Iterator[int] | None = None) -> An
         elif kind in WIDTHS:
             raw = bytes(next(following) % 251 for _ in range(WIDTHS[kind]))
             values.append(int.from_bytes(raw, "little", signed=kind in {"i64", "i256"}))
+        elif kind == "blob":
+            values.append(b"\x00\xff" + name.encode())
         elif kind == "text":
             values.append(f"{name}: ünïcode €")
         else:

@@ -300,6 +300,9 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_SPLIT_NOT_ALLOWED: _ClassVar[RejectReason]
     REJECT_REASON_SPLIT_OUT_OF_RANGE: _ClassVar[RejectReason]
     REJECT_REASON_TRADE_FINAL: _ClassVar[RejectReason]
+    REJECT_REASON_UNKNOWN_RECORD: _ClassVar[RejectReason]
+    REJECT_REASON_VERSION_MISMATCH: _ClassVar[RejectReason]
+    REJECT_REASON_TRANSFER_UNBALANCED: _ClassVar[RejectReason]
 
 class Liquidity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -538,6 +541,9 @@ REJECT_REASON_INVALID_SPLIT_RATIO: RejectReason
 REJECT_REASON_SPLIT_NOT_ALLOWED: RejectReason
 REJECT_REASON_SPLIT_OUT_OF_RANGE: RejectReason
 REJECT_REASON_TRADE_FINAL: RejectReason
+REJECT_REASON_UNKNOWN_RECORD: RejectReason
+REJECT_REASON_VERSION_MISMATCH: RejectReason
+REJECT_REASON_TRANSFER_UNBALANCED: RejectReason
 LIQUIDITY_UNSPECIFIED: Liquidity
 LIQUIDITY_MAKER: Liquidity
 LIQUIDITY_TAKER: Liquidity

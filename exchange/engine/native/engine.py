@@ -40,7 +40,15 @@ from exchange.errors import InvariantViolation
 from exchange.model.dark import DarkIndication
 from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError, Layout
-from exchange.model.records import ACCOUNT, DAY_END, MEMBER, SCHEDULE_STEP, TRADING_RULES
+from exchange.model.record_store import StoredRecord
+from exchange.model.records import (
+    ACCOUNT,
+    DAY_END,
+    MEMBER,
+    SCHEDULE_STEP,
+    STORED_RECORD,
+    TRADING_RULES,
+)
 from exchange.model.risk_records import (
     ACCOUNT_LIMITS,
     FEE_SCHEDULE,
@@ -284,6 +292,12 @@ class NativeEngine:
     def risk_settings(self, after: RiskPlace = BEGINNING, limit: int = 0) -> RiskView:
         """Limits, fees, figures and restricted list behind a place; `limit` rows, 0 = all."""
         return read_settings(self._settings, after, limit)
+
+    def records(
+        self, namespace: str = "", start_key: str = "", limit: int = 0
+    ) -> list[StoredRecord]:
+        """Records by namespace and key."""
+        return list(_decode(STORED_RECORD, self._core.records(namespace, start_key, limit)))
 
     def venue_cash(self) -> list[tuple[str, int]]:
         """What the venue got in fees, by currency, cash units."""

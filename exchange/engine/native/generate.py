@@ -15,8 +15,10 @@ from exchange.model import enums, reject, risk
 from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
+from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
 from exchange.model.records import COMMANDS, EVENTS
 from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, rules_needed
+from exchange.model.transfer import LEGS_MAX
 
 _TYPES = {
     "u8": "uint8_t",
@@ -58,6 +60,9 @@ _CONSTANTS = {
     "kRules8": RULES_8,
     "kRules9": RULES_9,
     "kNewestRules": NEWEST_RULES,
+    "kRecordsMax": RECORDS_MAX,
+    "kRecordBytesMax": RECORD_BYTES_MAX,
+    "kLegsMax": LEGS_MAX,
 }
 _FREQUENT = frozenset({"NewOrder", "CancelOrder", "ReplaceOrder"})
 """Records whose reading stands in line."""
@@ -102,7 +107,7 @@ def _layouts() -> list[Layout[Any]]:
 
 def _member(field: str) -> str:
     """The field as a C++ name."""
-    return field + "_" if field in {"operator", "class", "new"} else field
+    return field + "_" if field in {"operator", "class", "new", "namespace"} else field
 
 
 def _enum(kind: type[enum.IntEnum | enum.IntFlag]) -> str:
@@ -166,7 +171,7 @@ def _put(layout: Layout[Any]) -> str:
     name = layout.record.__name__
     lines = [f"[[gnu::always_inline]] inline void put(Pen& out, const {name}& r) {{"]
     for field, kind in _byte_order(layout):
-        if kind in FIXED_CODES:
+        if kind in FIXED_CODES or kind == "blob":
             lines.append(f"  out.{kind}(r.{_member(field)});")
         elif kind == "record":
             lines.append(f"  put(out, r.{_member(field)});")
@@ -208,6 +213,8 @@ def _get(layout: Layout[Any]) -> str:
             lines.append(f"    for (auto& each : r.{_member(field)})")
             lines.append("      if (!get(in, each)) return false;")
             lines.append("  }")
+        elif kind == "blob":
+            lines.append(f'  if (!in.blob(r.{field}, {STRING_MAX[kind]}, "{field}")) return false;')
         elif kind in STRING_MAX:
             ascii_only = "true" if kind != "text" else "false"
             lines.append(

@@ -45,12 +45,14 @@ from exchange.engine.reference.accounts import portfolio
 from exchange.engine.reference.accounts.bust import BUST_RULES
 from exchange.engine.reference.accounts.cash import CASH_RULES
 from exchange.engine.reference.accounts.split import SPLIT_RULES
+from exchange.engine.reference.accounts.transfer import TRANSFER_RULES
 from exchange.engine.reference.auctions.calls import publish_indicative
 from exchange.engine.reference.control.activation import ACTIVATION_RULES, start_under
 from exchange.engine.reference.control.admin import AdminRule, carry_out, foresee
 from exchange.engine.reference.control.emergency import EMERGENCY_RULES
 from exchange.engine.reference.control.halts import HALT_RULES
 from exchange.engine.reference.control.phase import PHASE_RULES
+from exchange.engine.reference.control.record_store import RECORD_RULES, list_records, put_record
 from exchange.engine.reference.control.refdata import REFDATA_RULES
 from exchange.engine.reference.control.rules import RULES_RULES
 from exchange.engine.reference.control.schedule import SCHEDULE_RULES
@@ -103,6 +105,7 @@ from exchange.model.command import (
 from exchange.model.event import CommandIgnored
 from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
+from exchange.model.record_store import PutRecord, StoredRecord
 from exchange.model.rules_version import RULES_8, ActivateRules
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 from exchange.model.units import TEXT_MAX
@@ -118,6 +121,7 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     SessionClosed: session_closed,
     EpochStarted: epoch_started,
     RecordMembership: membership_recorded,
+    PutRecord: put_record,
 }
 _ADMIN_RULES: dict[type, AdminRule] = {
     **ACTIVATION_RULES,
@@ -134,6 +138,8 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **EMERGENCY_RULES,
     **SPLIT_RULES,
     **DARK_RULES,
+    **RECORD_RULES,
+    **TRANSFER_RULES,
 }
 
 
@@ -360,6 +366,12 @@ class ReferenceEngine:
     def risk_settings(self, after: RiskPlace = BEGINNING, limit: int = 0) -> RiskView:
         """Limits, fees, figures and restricted list behind a place; `limit` rows, 0 = all."""
         return portfolio.risk_settings(self._state, after, limit)
+
+    def records(
+        self, namespace: str = "", start_key: str = "", limit: int = 0
+    ) -> list[StoredRecord]:
+        """Records by namespace and key."""
+        return list_records(self._state, namespace, start_key, limit)
 
     def venue_cash(self) -> list[tuple[str, int]]:
         """What the venue got in fees, by currency, cash units."""

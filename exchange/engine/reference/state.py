@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from typing import NamedTuple
 
-from sortedcontainers import SortedList
+from sortedcontainers import SortedDict, SortedList
 
 from exchange.engine.port import KillSwitchView
 from exchange.engine.reference.book.open_orders import OpenOrders
@@ -29,7 +29,7 @@ from exchange.engine.reference.orders.idempotency import (
 )
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
-from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
+from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.rules_version import NEWEST_RULES
 from exchange.model.trading_rules import DayEnd
@@ -105,6 +105,11 @@ class Listing:
         """Cash units per price unit and base unit."""
         return cash_scale(self.instrument.qty_decimals, self.instrument.contract_multiplier)
 
+    @property
+    def is_future(self) -> bool:
+        """Whether its trades move variation margin instead of their notional."""
+        return self.instrument.asset_class == AssetClass.FUTURE
+
     def record_print(self, price: int, qty: int) -> None:
         """Take note of a trade: the last price, and for the stops of this command."""
         self.last_price, self.last_qty = price, qty
@@ -166,6 +171,9 @@ class State:
         self.timers = Timers()
         self.positions: dict[int, dict[int, int]] = {}
         self.risk = RiskBooks()
+        self.withdrawal_holds: dict[tuple[int, str], int] = {}
+        self.records: SortedDict = SortedDict()
+        self.record_bytes = 0
         self.reduce_only: dict[tuple[int, int], dict[int, Order]] = {}
         self.contingent: Counter[tuple[int, int]] = Counter()
         self.moved: set[tuple[int, int]] = set()

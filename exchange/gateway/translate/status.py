@@ -96,6 +96,7 @@ _NOT_FOUND = {
     RejectReason.UNKNOWN_ORDER,
     RejectReason.UNKNOWN_TARGET,
     RejectReason.UNKNOWN_TRADE,
+    RejectReason.UNKNOWN_RECORD,
 }
 _ALREADY_EXISTS = {
     RejectReason.SYMBOL_EXISTS,

@@ -83,3 +83,9 @@ async def alice(venue: Venue) -> AsyncIterator[AsyncClient]:
 async def bob(venue: Venue) -> AsyncIterator[AsyncClient]:
     async with AsyncClient(venue.endpoint, member="bob") as client:
         yield client
+
+
+@pytest.fixture
+async def ops(venue: Venue) -> AsyncIterator[AsyncClient]:
+    async with AsyncClient(venue.endpoint, operator="ops") as client:
+        yield client

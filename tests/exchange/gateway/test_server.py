@@ -30,6 +30,8 @@ SERVICES = [
     "AdminService",
     "ClusterService",
     "DarkService",
+    "AssetService",
+    "RecordService",
     "LedgerService",
     "MarketDataService",
     "OrderService",

@@ -14,6 +14,7 @@ from exchange.model.command import Command, CommandKind
 from exchange.model.event import Event, EventKind
 from exchange.model.layout import FIXED_CODES, LIST_MAX, STRING_MAX, CodecError, Layout
 from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
+from exchange.model.transfer import LEGS_MAX, Transfer
 from tests.strategies import wild_record
 
 LAYOUTS = [*COMMANDS.values(), *EVENTS.values()]
@@ -50,7 +51,8 @@ def longest(layout: Layout[Any]) -> int:
     strings = sum(1 + STRING_MAX[kind] for kind in kinds if kind in STRING_MAX)
     plain = kinds.count("record")
     records = sum(longest(nested) for nested in layout.nested[:plain])
-    lists = sum(2 + LIST_MAX * longest(nested) for nested in layout.nested[plain:])
+    most = LEGS_MAX if layout.record is Transfer else LIST_MAX
+    lists = sum(2 + most * longest(nested) for nested in layout.nested[plain:])
     return fixed + strings + records + lists
 
 

@@ -72,6 +72,7 @@ class Emitter {
   }
   template <class Event>
   [[gnu::noinline]] void write_apart(const Event& event) {
+    out_.room(Out::kRecordMax);
     write(event);
   }
   [[gnu::noinline]] void finish_books() {

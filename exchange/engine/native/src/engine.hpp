@@ -22,6 +22,8 @@
 #include "control/sessions.hpp"
 #include "snapshot/snapshot_reader.hpp"
 #include "accounts/split.hpp"
+#include "accounts/transfer.hpp"
+#include "control/record_store.hpp"
 
 namespace lockstep {
 
@@ -90,7 +92,7 @@ class Engine {
     u128 fingerprint =
         xxh3::value_of(xxh3::hash128(record[2], record + kRecordHead, size - kRecordHead));
     with_command(record[2], record[3], in, [&](const auto& command) {
-      if constexpr (requires { command.operator_; })
+      if constexpr (requires { command.operator_; judge(*state_, command); })
         lockstep::foresee(*state_, rows, command, fingerprint);
     }, state_->rules_version);
   }
@@ -249,6 +251,8 @@ class Engine {
         carry_out(s, out, c, origin, c.member_id, "");
       else
         out.emit(AdminRejected{origin.kind, 0, R::UNKNOWN_MEMBER_, c.request_id, "", ""});
+    } else if constexpr (is_same_v<Command, PutRecord>) {
+      write_record(s, out, c, origin.kind);
     } else if constexpr (is_same_v<Command, SessionClosed>) {
       session_closed(s, out, c, origin);
     } else if constexpr (is_same_v<Command, EpochStarted>) {

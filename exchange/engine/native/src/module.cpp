@@ -236,6 +236,20 @@ PyObject* order_by_name(PyObject* object, PyObject* args) {
   return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
 }
 
+PyObject* records(PyObject* object, PyObject* args) {
+  auto* self = reinterpret_cast<Object*>(object);
+  const char *space = nullptr, *key = nullptr;
+  Py_ssize_t space_size = 0, key_size = 0;
+  long long limit = 0;
+  if (!PyArg_ParseTuple(args, "s#s#L", &space, &space_size, &key, &key_size, &limit)) return nullptr;
+  if (!guarded([&] {
+        Queries(self->engine->state(), *self->rows)
+            .records({space, space + space_size}, {key, key + key_size}, limit);
+      }))
+    return nullptr;
+  return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
+}
+
 PyObject* day_trades(PyObject* object, PyObject* args) {
   auto* self = reinterpret_cast<Object*>(object);
   unsigned int account_id = 0;
@@ -257,6 +271,7 @@ PyMethodDef methods[] = {
     {"query", query, METH_VARARGS, "Rows of a view: each a u16 length and its bytes."},
     {"foresee", foresee, METH_O, "The row of what would come of an operator's command."},
     {"order_by_name", order_by_name, METH_VARARGS, "The row of the order that an id names."},
+    {"records", records, METH_VARARGS, "Rows of records from a key on."},
     {"day_trades", day_trades, METH_VARARGS, "Day trades of an account in the last five days."},
     {nullptr, nullptr, 0, nullptr},
 };

@@ -166,6 +166,9 @@ class Queries {
       row(Restriction{m, a, i});
     });
   }
+  void records(std::string_view space, std::string_view start_key, int64_t limit) {
+    s_.records.each(space, start_key, limit, [&](const StoredRecord& r) { row(r); });
+  }
   void venue_cash() {
     std::vector<std::pair<std::string_view, Int256>> rows;
     for (auto& [id, amount] : s_.venue.cash)

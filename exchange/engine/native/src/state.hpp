@@ -11,6 +11,7 @@
 
 #include "risk/valuation_cache.hpp"
 #include "control/timers.hpp"
+#include "control/record_table.hpp"
 #include "book/trade_log.hpp"
 #include "xxh3.hpp"
 
@@ -82,6 +83,8 @@ struct State {
   std::map<uint64_t, int64_t> busted_qty;  // by order: what was busted of its executions
   std::map<std::pair<uint32_t, std::string>, uint64_t> calls;  // -> deadline
   std::set<uint32_t> margin_accounts;
+  std::map<Key, u128> withdrawal_holds;  // by account and currency
+  RecordTable records;
 
   State() {
     head.next_event_seq = 1;
@@ -330,6 +333,17 @@ struct State {
     if (line.has_reducers) moved.push_back({account_id, line.instrument_id});
     stakes.line_changes(purse(account_id), line);
     line.qty += qty;
+  }
+  Int256 withdrawal_hold(uint32_t account_id, uint32_t currency) const {
+    auto found = withdrawal_holds.find({account_id, currencies[currency]});
+    return found == withdrawal_holds.end() ? Int256() : Int256(found->second);
+  }
+  void store_hold(const WithdrawalHold& hold) {
+    Key key(hold.account_id, hold.currency);
+    if (hold.amount)
+      withdrawal_holds[key] = hold.amount;
+    else
+      withdrawal_holds.erase(key);
   }
   Int256 balance(uint32_t account_id, uint32_t currency) {
     for (auto& [id, amount] : purse(account_id).cash)

@@ -43,7 +43,26 @@ def free_cash(state: State, account_id: int, currency: str) -> int:
     elif account_type == AccountType.MARGIN and limits is not None:
         required = share(worth.worst, limits.margins_bp()[0])
         free = min(worth.cash, worth.equity - worth.fees - required)
-    return max(free, 0)
+    hold = state.withdrawal_holds.get((account_id, currency), 0)
+    return max(min(free, worth.cash - hold), 0)
+
+
+def book_cash(
+    state: State, out: Emitter, account_id: int, money: tuple[str, int], why: tuple[str, str]
+) -> None:
+    """Add a signed (currency, amount) to a balance and publish it."""
+    currency, amount = money
+    state.risk.add_cash(account_id, currency, amount)
+    out.emit(
+        CashAdjusted(account_id, amount, state.risk.balance(account_id, currency), currency, *why)
+    )
+
+
+def can_deliver(state: State, account_id: int, instrument_id: int, qty: int) -> bool:
+    """Whether `qty` of a long position is neither offered for sale nor needed as collateral."""
+    offered = state.risk.exposures.of(account_id, instrument_id).sell_qty
+    is_free = qty <= state.position(account_id, instrument_id) - offered
+    return is_free and is_secured_without(state, account_id, instrument_id, qty)
 
 
 def is_secured_without(state: State, account_id: int, instrument_id: int, qty: int) -> bool:
@@ -86,9 +105,7 @@ def _adjust_cash(state: State, out: Emitter, command: AdjustCash) -> None:
     account_id, currency = command.account_id, command.currency
     deposit = command.direction == CashDirection.DEPOSIT
     amount = command.amount if deposit else -command.amount
-    state.risk.add_cash(account_id, currency, amount)
-    balance = state.risk.balance(account_id, currency)
-    out.emit(CashAdjusted(account_id, amount, balance, currency, command.operator, command.reason))
+    book_cash(state, out, account_id, (currency, amount), (command.operator, command.reason))
     schedule_sweep(state)
 
 
@@ -108,14 +125,10 @@ def _judge_position(state: State, command: AdjustPosition) -> Verdict:
         return refuse(R.INVALID_FIELD, "qty")
     if not 0 <= command.price <= PRICE_MAX:
         return refuse(R.INVALID_FIELD, "price")
-    if command.direction == CashDirection.WITHDRAWAL:
-        exposure = state.risk.exposures.of(command.account_id, command.instrument_id)
-        held = state.position(command.account_id, command.instrument_id)
-        is_free = command.qty <= held - exposure.sell_qty
-        if not is_free or not is_secured_without(
-            state, command.account_id, command.instrument_id, command.qty
-        ):
-            return refuse(R.INSUFFICIENT_BALANCE, listing.instrument.symbol)
+    if command.direction == CashDirection.WITHDRAWAL and not can_deliver(
+        state, command.account_id, command.instrument_id, command.qty
+    ):
+        return refuse(R.INSUFFICIENT_BALANCE, listing.instrument.symbol)
     return Verdict(target_id=command.account_id)
 
 

@@ -19,6 +19,7 @@ from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_SECTIONS
 from exchange.engine.reference.snapshot.risk_sections import RISK_SECTIONS
 from exchange.engine.reference.snapshot.section import Section
+from exchange.engine.reference.snapshot.service_sections import SERVICE_SECTIONS
 from exchange.engine.reference.snapshot.session_sections import SESSION_SECTIONS
 from exchange.engine.reference.state import Session, State, is_parked
 from exchange.model.enums import OrderFlag, OrdType
@@ -263,6 +264,7 @@ SECTIONS: tuple[Section, ...] = (
     Section(r.POSITION_ROW, _position_rows, _load_position),
     *RISK_SECTIONS,
     *DARK_SECTIONS,
+    *SERVICE_SECTIONS,
 )
 
 

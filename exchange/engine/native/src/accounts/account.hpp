@@ -8,6 +8,8 @@
 
 namespace lockstep {
 
+inline constexpr int64_t kPositionMax = 1ll << 62;
+
 struct Stake;  // valuation_cache.hpp
 
 // What lines add to the worth of their account, in cash units of one currency (valuation.hpp).

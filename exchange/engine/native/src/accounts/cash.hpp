@@ -17,7 +17,7 @@ inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
     Int256 required = share(w.worst, margins_bp(*limits).first);
     free = min(w.cash, w.equity - w.fees - required);
   }
-  return max(free, Int256());
+  return max(min(free, w.cash - s.withdrawal_hold(account_id, currency)), Int256());
 }
 // Whether an account may give away `qty` of a long position, which none of its orders offers.
 inline bool is_secured_without(State& s, uint32_t account_id, Listing& l, int64_t qty) {
@@ -30,6 +30,12 @@ inline bool is_secured_without(State& s, uint32_t account_id, Listing& l, int64_
   if (limits->account_type == AccountType::CASH_) return !w.cash.negative() && w.equity >= value;
   return w.equity - value - w.fees >= share(w.worst - value, margins_bp(*limits).first);
 }
+// Whether `qty` of a long position is neither offered for sale nor needed as collateral.
+inline bool can_deliver(State& s, uint32_t account_id, Listing& l, int64_t qty) {
+  const Line& line = s.line(account_id, l.id());
+  return qty <= line.qty - line.sell_qty && is_secured_without(s, account_id, l, qty);
+}
+
 inline Verdict judge(State& s, const AdjustCash& c) {
   if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
   if (!s.account(c.account_id)) return refuse(R::UNKNOWN_ACCOUNT_);
@@ -44,10 +50,7 @@ inline Verdict judge(State& s, const AdjustCash& c) {
 inline void effect(State& s, Emitter& out, const AdjustCash& c) {
   Int256 amount(c.amount);
   if (c.direction != CashDirection::DEPOSIT_) amount = -amount;
-  uint32_t currency = s.currency_id(c.currency);
-  s.add_cash(c.account_id, currency, amount);
-  out.emit(CashAdjusted{c.account_id, amount, s.balance(c.account_id, currency), c.currency,
-                        c.operator_, c.reason});
+  book_cash(s, out, c.account_id, s.currency_id(c.currency), amount, {c.operator_, c.reason});
   schedule_sweep(s);
 }
 inline Verdict judge(State& s, const AdjustPosition& c) {
@@ -59,12 +62,8 @@ inline Verdict judge(State& s, const AdjustPosition& c) {
   if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
   if (c.qty < 1 || c.qty > kQtyMax) return refuse(R::INVALID_FIELD_, "qty");
   if (c.price < 0 || c.price > kPriceMax) return refuse(R::INVALID_FIELD_, "price");
-  if (c.direction == CashDirection::WITHDRAWAL_) {
-    Line& line = s.line(c.account_id, c.instrument_id);
-    bool is_free = c.qty <= line.qty - line.sell_qty;
-    if (!is_free || !is_secured_without(s, c.account_id, *l, c.qty))
-      return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
-  }
+  if (c.direction == CashDirection::WITHDRAWAL_ && !can_deliver(s, c.account_id, *l, c.qty))
+    return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
   return permit(c.account_id);
 }
 inline void effect(State& s, Emitter& out, const AdjustPosition& c) {

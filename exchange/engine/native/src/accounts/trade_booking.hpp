@@ -17,6 +17,14 @@ inline void schedule_sweep(State& s) {
   s.timers.insert({s.sweep_ts_ns, TimerKind::MARGIN_SWEEP, 0});
 }
 
+// Adds a signed amount to a balance and publishes it.
+inline void book_cash(State& s, Emitter& out, uint32_t account_id, uint32_t currency,
+                      const Int256& amount, const Why& why) {
+  s.add_cash(account_id, currency, amount);
+  out.emit(CashAdjusted{account_id, amount, s.balance(account_id, currency), s.currencies[currency],
+                        why.first, why.second});
+}
+
 inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id,
                           const Int256& amount) {
   if (amount.zero()) return;

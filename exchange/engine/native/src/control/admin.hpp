@@ -46,7 +46,8 @@ inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
 template <class Command>
 void take_effect(State& s, Emitter& out, const Command& c) {
   constexpr bool tells = is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex,
-                                   CreateMember, CreateAccount, SetAccountLimits>;
+                                   CreateMember, CreateAccount, SetAccountLimits, DeleteRecord,
+                                   Transfer, SetWithdrawalHold>;
   if (!tells) s.stakes.forget();
   effect(s, out, c);
   if (!tells) s.stakes.forget();

@@ -166,6 +166,7 @@ class SnapshotReader {
     load_memories();
     load_risk();
     load_dark();
+    if (s.rules_version >= kRules9) load_services();
     index_open_orders();
     for (auto& l : s.listings) {
       l->book.changes([](const LevelChanged&) {});
@@ -343,6 +344,12 @@ class SnapshotReader {
     });
     section<DayEnd>([&](const DayEnd& r) { s.day_ends.push_back(r); });
   }
+  void load_services() {
+    State& s = *state_;
+    section<StoredRecord>([&](const StoredRecord& r) { s.records.put(r); });
+    section<WithdrawalHold>([&](const WithdrawalHold& r) { s.store_hold(r); });
+  }
+
   void load_dark() {
     State& s = *state_;
     section<DarkPlaceRow>([&](const DarkPlaceRow& r) {

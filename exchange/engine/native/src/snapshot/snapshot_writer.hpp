@@ -53,6 +53,7 @@ class SnapshotWriter {
     memories();
     risk();
     dark();
+    if (s_.rules_version >= kRules9) services();
   }
 
  private:
@@ -339,6 +340,15 @@ class SnapshotWriter {
     for (auto& end : s_.day_ends) row(end);
     end();
   }
+  void services() {
+    begin();
+    s_.records.each("", "", 0, [&](const StoredRecord& r) { row(r); });
+    end();
+    begin();
+    for (auto& [key, amount] : s_.withdrawal_holds) row(WithdrawalHold{key.first, amount, key.second});
+    end();
+  }
+
   void dark() {
     begin();
     for (auto& l : s_.listings) dark_places(l->dark);

@@ -1,0 +1,68 @@
+from exchange.api.v1 import common_pb2 as _common_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class TransferLeg(_message.Message):
+    __slots__ = ("member", "account", "asset", "amount", "symbol", "qty", "price")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    QTY_FIELD_NUMBER: _ClassVar[int]
+    PRICE_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    asset: str
+    amount: str
+    symbol: str
+    qty: int
+    price: int
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., symbol: _Optional[str] = ..., qty: _Optional[int] = ..., price: _Optional[int] = ...) -> None: ...
+
+class TransferRequest(_message.Message):
+    __slots__ = ("request_id", "legs", "reason", "allow_overdraft")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    LEGS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_OVERDRAFT_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    legs: _containers.RepeatedCompositeFieldContainer[TransferLeg]
+    reason: str
+    allow_overdraft: bool
+    def __init__(self, request_id: _Optional[str] = ..., legs: _Optional[_Iterable[_Union[TransferLeg, _Mapping]]] = ..., reason: _Optional[str] = ..., allow_overdraft: _Optional[bool] = ...) -> None: ...
+
+class TransferResponse(_message.Message):
+    __slots__ = ("header", "poss_dup")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
+
+class SetWithdrawalHoldRequest(_message.Message):
+    __slots__ = ("request_id", "member", "account", "asset", "amount")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    member: str
+    account: str
+    asset: str
+    amount: str
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ...) -> None: ...
+
+class SetWithdrawalHoldResponse(_message.Message):
+    __slots__ = ("header", "poss_dup")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...

@@ -1,0 +1,111 @@
+// R12.2, R12.3: transfers between accounts, and holds on withdrawals. Account 0 is the outside.
+#pragma once
+
+#include "accounts/cash.hpp"
+namespace lockstep {
+
+inline std::string leg_name(const Transfer& c, const TransferLeg& leg) {
+  return "legs[" + std::to_string(&leg - c.legs.data()) + "]";
+}
+
+// Of a valid leg in an instrument.
+inline int64_t qty_of(const TransferLeg& leg) { return static_cast<int64_t>(leg.amount.w[0]); }
+
+inline const char* fault_of(const TransferLeg& leg, const Listing* l) {
+  auto is_within = [&](Int256 most) { return leg.amount && -most <= leg.amount && leg.amount <= most; };
+  if (!l) {
+    if (!is_currency(leg.currency)) return "asset";
+    if (!is_within(kNotionalMax)) return "amount";
+    return leg.price ? "price" : nullptr;
+  }
+  if (!leg.currency.empty()) return "asset";
+  if (!is_within(kPositionMax)) return "qty";
+  return leg.price < int{l->is_future()} || leg.price > kPriceMax ? "price" : nullptr;
+}
+
+// Checks each debit as a withdrawal, with the earlier debits applied and then undone.
+inline Verdict judge_funds(State& s, const Transfer& c) {
+  auto apply = [&](const TransferLeg& leg, int sign) {
+    if (leg.instrument_id)
+      s.move_position(leg.account_id, s.line(leg.account_id, leg.instrument_id), sign * qty_of(leg));
+    else
+      s.add_cash(leg.account_id, s.currency_id(leg.currency), leg.amount * Int256(sign));
+  };
+  Verdict verdict;
+  std::vector<const TransferLeg*> debited;
+  size_t moved = s.moved.size();
+  for (const TransferLeg& leg : c.legs) {
+    if (!leg.account_id || !leg.amount.negative()) continue;
+    bool is_covered = leg.instrument_id
+                          ? can_deliver(s, leg.account_id, s.at(leg.instrument_id), -qty_of(leg))
+                          : -leg.amount <= free_cash(s, leg.account_id, s.currency_id(leg.currency));
+    if (!is_covered) {
+      verdict = refuse(R::INSUFFICIENT_BALANCE_, leg_name(c, leg));
+      break;
+    }
+    apply(leg, 1);
+    debited.push_back(&leg);
+  }
+  for (const TransferLeg* leg : debited) apply(*leg, -1);
+  s.moved.resize(moved);
+  return verdict;
+}
+
+inline Verdict judge(State& s, const Transfer& c) {
+  if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
+  if (c.legs.empty() || c.legs.size() > kLegsMax) return refuse(R::INVALID_FIELD_, "legs");
+  std::map<std::tuple<uint32_t, int64_t, std::string_view>, Int256> sums;
+  std::map<std::pair<uint32_t, uint32_t>, i128> positions;
+  for (const TransferLeg& leg : c.legs) {
+    if (leg.account_id && !s.account(leg.account_id))
+      return refuse(R::UNKNOWN_ACCOUNT_, leg_name(c, leg));
+    const Listing* l = s.listing(leg.instrument_id);
+    if (leg.instrument_id && !l) return refuse(R::UNKNOWN_SYMBOL_, leg_name(c, leg));
+    if (const char* field = fault_of(leg, l))
+      return refuse(R::INVALID_FIELD_, leg_name(c, leg) + "." + field);
+    if (l && leg.account_id) {
+      i128 moved = positions[{leg.account_id, l->id()}] += qty_of(leg);
+      if (magnitude(s.position(leg.account_id, l->id()) + moved) > u128{kPositionMax})
+        return refuse(R::POSITION_LIMIT_EXCEEDED_, leg_name(c, leg));
+    }
+    // Futures balance per price: different prices would create variation margin from nothing.
+    sums[{leg.instrument_id, l && l->is_future() ? leg.price : 0, leg.currency}] += leg.amount;
+  }
+  for (auto& [unit, total] : sums) {
+    auto [id, price, currency] = unit;
+    if (total) return refuse(R::TRANSFER_UNBALANCED_, id ? s.at(id).symbol : std::string(currency));
+  }
+  return c.allow_overdraft ? permit() : judge_funds(s, c);
+}
+
+inline void effect(State& s, Emitter& out, const Transfer& c) {
+  for (const TransferLeg& leg : c.legs) {
+    if (!leg.account_id) continue;
+    if (!leg.instrument_id) {
+      book_cash(s, out, leg.account_id, s.currency_id(leg.currency), leg.amount, {c.operator_, c.reason});
+      continue;
+    }
+    Listing& l = s.at(leg.instrument_id);
+    Line& held = s.holding(leg.account_id, l.id());
+    int64_t qty = qty_of(leg);
+    Int256 realised = close_out(held, qty, leg.price, l.scale64, at_mark(qty, leg.price, l));
+    s.move_position(leg.account_id, held, qty);
+    out.emit(PositionAdjusted{leg.account_id, l.id(), qty, leg.price, held.qty, c.operator_, c.reason});
+    if (!realised || !l.is_future()) continue;
+    s.add_cash(leg.account_id, l.currency_id, realised);
+    out.emit(VariationSettled{leg.account_id, l.id(), leg.price, Int256(), realised, l.currency});
+  }
+  schedule_sweep(s);
+}
+
+inline Verdict judge(State& s, const SetWithdrawalHold& c) {
+  if (!s.account(c.hold.account_id)) return refuse(R::UNKNOWN_ACCOUNT_);
+  return is_currency(c.hold.currency) ? permit(c.hold.account_id) : refuse(R::INVALID_FIELD_, "asset");
+}
+
+inline void effect(State& s, Emitter& out, const SetWithdrawalHold& c) {
+  s.store_hold(c.hold);
+  out.emit(WithdrawalHoldChanged{c.hold});
+}
+
+}  // namespace lockstep

@@ -1,0 +1,61 @@
+// R12.1: writing and deleting records. A record deduplicates the request that wrote it last.
+#pragma once
+
+#include "control/refdata.hpp"
+
+namespace lockstep {
+
+inline constexpr int64_t kAnyVersion = -1;
+
+template <class Command>
+StoredRecord written(State& s, Emitter& out, const Command& c, std::string_view value) {
+  uint64_t version = s.head.next_event_seq + out.count;
+  return {version, s.now_ns(), c.namespace_, c.key, value, c.request_id, c.operator_};
+}
+
+inline Verdict judge_version(uint64_t version, int64_t expected) {
+  if (expected == kAnyVersion || static_cast<uint64_t>(expected) == version) return permit();
+  return refuse(R::VERSION_MISMATCH_,
+                "expected " + std::to_string(expected) + ", found " + std::to_string(version));
+}
+
+inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<StoredRecord>& record) {
+  if (c.request_id.empty()) return refuse(R::INVALID_REQUEST_ID_);
+  if (record && record->request_id == c.request_id)
+    return record->value == c.value ? permit() : refuse(R::DUPLICATE_REQUEST_ID_);
+  if (!is_name(c.namespace_)) return refuse(R::INVALID_NAME_, "namespace");
+  if (c.key.empty()) return refuse(R::INVALID_FIELD_, "key");
+  if (!record && s.records.size() >= kRecordsMax)
+    return refuse(R::LIMIT_REACHED_, std::to_string(kRecordsMax) + " records");
+  size_t freed = record ? c.key.size() + record->value.size() : 0;
+  if (s.records.bytes() + c.key.size() + c.value.size() - freed > kRecordBytesMax)
+    return refuse(R::LIMIT_REACHED_, std::to_string(kRecordBytesMax) + " bytes of records");
+  return judge_version(record ? record->version : 0, c.expected_version);
+}
+
+[[gnu::noinline]] inline void write_record(State& s, Emitter& out, const PutRecord& c, uint8_t kind) {
+  auto record = s.records.find(c.namespace_, c.key);
+  if (Verdict v = judge_put(s, c, record); v.reason)
+    return out.emit(AdminRejected{kind, 0, static_cast<uint16_t>(v.reason), c.request_id,
+                                  c.operator_, v.detail});
+  bool is_retry = record && record->request_id == c.request_id;
+  out.emit(AdminAccepted{kind, is_retry, 0, c.request_id, c.operator_});
+  if (!is_retry) {
+    record = written(s, out, c, c.value);
+    s.records.put(*record);
+  }
+  out.emit(RecordChanged{0, *record});
+}
+
+inline Verdict judge(State& s, const DeleteRecord& c) {
+  auto record = s.records.find(c.namespace_, c.key);
+  if (!record) return refuse(R::UNKNOWN_RECORD_, std::string(c.key));
+  return judge_version(record->version, c.expected_version);
+}
+
+inline void effect(State& s, Emitter& out, const DeleteRecord& c) {
+  s.records.erase(c.namespace_, c.key);
+  out.emit(RecordChanged{1, written(s, out, c, "")});
+}
+
+}  // namespace lockstep

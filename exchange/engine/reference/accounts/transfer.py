@@ -1,0 +1,148 @@
+"""R12.2, R12.3: transfers between accounts, and holds on withdrawals."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from exchange.engine.reference.accounts.cash import book_cash, can_deliver, free_cash
+from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.state import Listing, State
+from exchange.model.instrument import CURRENCY_PATTERN
+from exchange.model.reject import RejectReason as R
+from exchange.model.risk import POSITION_MAX
+from exchange.model.risk_event import PositionAdjusted, VariationSettled
+from exchange.model.transfer import (
+    LEGS_MAX,
+    OUTSIDE,
+    SetWithdrawalHold,
+    Transfer,
+    TransferLeg,
+    WithdrawalHold,
+    WithdrawalHoldChanged,
+)
+from exchange.model.units import NOTIONAL_MAX, PRICE_MAX
+
+
+def _judge(state: State, command: Transfer) -> Verdict:
+    if not command.reason:
+        return refuse(R.REASON_REQUIRED)
+    if not 1 <= len(command.legs) <= LEGS_MAX:
+        return refuse(R.INVALID_FIELD, "legs")
+    sums: Counter[tuple[int, int, str]] = Counter()
+    positions: Counter[tuple[int, int]] = Counter()
+    for number, leg in enumerate(command.legs):
+        if leg.account_id != OUTSIDE and leg.account_id not in state.accounts:
+            return refuse(R.UNKNOWN_ACCOUNT, f"legs[{number}]")
+        listing = state.listings.get(leg.instrument_id)
+        if leg.instrument_id and listing is None:
+            return refuse(R.UNKNOWN_SYMBOL, f"legs[{number}]")
+        if field := _fault(leg, listing):
+            return refuse(R.INVALID_FIELD, f"legs[{number}].{field}")
+        if listing and leg.account_id != OUTSIDE:
+            key = (leg.account_id, leg.instrument_id)
+            positions[key] += leg.amount
+            if abs(state.position(*key) + positions[key]) > POSITION_MAX:
+                return refuse(R.POSITION_LIMIT_EXCEEDED, f"legs[{number}]")
+        # Futures balance per price: different prices would create variation margin from nothing.
+        price = leg.price if listing and listing.is_future else 0
+        sums[leg.instrument_id, price, leg.currency] += leg.amount
+    for (instrument_id, _, currency), total in sorted(sums.items()):
+        if total:
+            unit = currency or state.listings[instrument_id].instrument.symbol
+            return refuse(R.TRANSFER_UNBALANCED, unit)
+    return Verdict() if command.allow_overdraft else _judge_funds(state, command.legs)
+
+
+def _fault(leg: TransferLeg, listing: Listing | None) -> str:
+    if listing is None:
+        if not CURRENCY_PATTERN.fullmatch(leg.currency):
+            return "asset"
+        if not 1 <= abs(leg.amount) <= NOTIONAL_MAX:
+            return "amount"
+        return "price" if leg.price else ""
+    if leg.currency:
+        return "asset"
+    if not 1 <= abs(leg.amount) <= POSITION_MAX:
+        return "qty"
+    return "" if int(listing.is_future) <= leg.price <= PRICE_MAX else "price"
+
+
+def _judge_funds(state: State, legs: tuple[TransferLeg, ...]) -> Verdict:
+    """Check each debit as a withdrawal, with the earlier debits applied and then undone."""
+    verdict, debited, moved = Verdict(), [], set(state.moved)
+    for number, leg in enumerate(legs):
+        if leg.account_id == OUTSIDE or leg.amount > 0:
+            continue
+        if not _is_covered(state, leg):
+            verdict = refuse(R.INSUFFICIENT_BALANCE, f"legs[{number}]")
+            break
+        _move(state, leg, leg.amount)
+        debited.append(leg)
+    for leg in debited:
+        _move(state, leg, -leg.amount)
+    state.moved = moved
+    return verdict
+
+
+def _is_covered(state: State, leg: TransferLeg) -> bool:
+    if leg.instrument_id:
+        return can_deliver(state, leg.account_id, leg.instrument_id, -leg.amount)
+    return -leg.amount <= free_cash(state, leg.account_id, leg.currency)
+
+
+def _move(state: State, leg: TransferLeg, amount: int) -> None:
+    if leg.instrument_id:
+        state.move_position(leg.account_id, leg.instrument_id, amount)
+    else:
+        state.risk.add_cash(leg.account_id, leg.currency, amount)
+
+
+def _transfer(state: State, out: Emitter, command: Transfer) -> None:
+    why = (command.operator, command.reason)
+    for leg in command.legs:
+        if leg.account_id == OUTSIDE:
+            continue
+        if not leg.instrument_id:
+            book_cash(state, out, leg.account_id, (leg.currency, leg.amount), why)
+            continue
+        key, listing = (leg.account_id, leg.instrument_id), state.listings[leg.instrument_id]
+        value = leg.amount * leg.price * listing.scale
+        realised = close_out(state.risk.holding(*key), state.position(*key), leg.amount, value)
+        state.move_position(*key, leg.amount)
+        out.emit(PositionAdjusted(*key, leg.amount, leg.price, state.position(*key), *why))
+        if realised and listing.is_future:
+            currency = listing.instrument.currency
+            state.risk.add_cash(leg.account_id, currency, realised)
+            out.emit(VariationSettled(*key, leg.price, 0, realised, currency))
+    schedule_sweep(state)
+
+
+def _judge_hold(state: State, command: SetWithdrawalHold) -> Verdict:
+    hold = command.hold
+    if hold.account_id not in state.accounts:
+        return refuse(R.UNKNOWN_ACCOUNT)
+    if not CURRENCY_PATTERN.fullmatch(hold.currency):
+        return refuse(R.INVALID_FIELD, "asset")
+    return Verdict(target_id=hold.account_id)
+
+
+def _set_hold(state: State, out: Emitter, command: SetWithdrawalHold) -> None:
+    store_hold(state, command.hold)
+    out.emit(WithdrawalHoldChanged(command.hold))
+
+
+def store_hold(state: State, hold: WithdrawalHold) -> None:
+    """Keep a hold, unless it is zero."""
+    if hold.amount:
+        state.withdrawal_holds[hold.account_id, hold.currency] = hold.amount
+    else:
+        state.withdrawal_holds.pop((hold.account_id, hold.currency), None)
+
+
+TRANSFER_RULES: dict[type, AdminRule] = {
+    Transfer: AdminRule(_judge, _transfer),
+    SetWithdrawalHold: AdminRule(_judge_hold, _set_hold),
+}

@@ -1,0 +1,108 @@
+"""R12.1: writing, deleting and listing records.
+
+A write is deduplicated by the record itself, which keeps the request that wrote it last. A lease
+that is renewed every second therefore adds nothing to the table of request ids.
+"""
+
+from __future__ import annotations
+
+import itertools
+
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.state import State
+from exchange.model.event import AdminAccepted, AdminRejected
+from exchange.model.instrument import NAME_PATTERN
+from exchange.model.record_store import (
+    ANY_VERSION,
+    RECORD_BYTES_MAX,
+    RECORDS_MAX,
+    DeleteRecord,
+    PutRecord,
+    RecordChanged,
+    StoredRecord,
+)
+from exchange.model.reject import RejectReason as R
+
+
+def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -> None:
+    """Carry out one PutRecord."""
+    request = (command.request_id, command.operator)
+    record = state.records.get((command.namespace, command.key))
+    is_retry = record is not None and record.request_id == command.request_id
+    if not command.request_id:
+        verdict = refuse(R.INVALID_REQUEST_ID)
+    elif is_retry:
+        verdict = Verdict() if record.value == command.value else refuse(R.DUPLICATE_REQUEST_ID)
+    else:
+        verdict = _judge_put(state, command)
+    if verdict.reason:
+        out.emit(AdminRejected(origin.kind, 0, verdict.reason, *request, verdict.detail))
+        return
+    out.emit(AdminAccepted(origin.kind, int(is_retry), 0, *request))
+    if not is_retry:
+        record = _written(state, out, command, command.value)
+        store_record(state, record)
+    out.emit(RecordChanged(0, record))
+
+
+def store_record(state: State, record: StoredRecord) -> None:
+    """Insert or overwrite a record."""
+    key = (record.namespace, record.key)
+    state.record_bytes += _size(record) - _size(state.records.get(key))
+    state.records[key] = record
+
+
+def list_records(state: State, namespace: str, start_key: str, limit: int) -> list[StoredRecord]:
+    """See `Engine.records`."""
+    keys = state.records.irange((namespace, start_key))
+    inside = itertools.takewhile(lambda key: namespace in {"", key[0]}, keys)
+    return [state.records[key] for key in itertools.islice(inside, limit or None)]
+
+
+def _size(record: StoredRecord | PutRecord | None) -> int:
+    return len(record.key.encode()) + len(record.value) if record else 0
+
+
+def _written(
+    state: State, out: Emitter, command: PutRecord | DeleteRecord, value: bytes
+) -> StoredRecord:
+    version = state.next_event_seq + len(out.records)
+    request = (command.request_id, command.operator)
+    return StoredRecord(version, state.now_ns, command.namespace, command.key, value, *request)
+
+
+def _judge_version(record: StoredRecord | None, expected: int) -> Verdict:
+    version = record.version if record else 0
+    if expected in {ANY_VERSION, version}:
+        return Verdict()
+    return refuse(R.VERSION_MISMATCH, f"expected {expected}, found {version}")
+
+
+def _judge_put(state: State, command: PutRecord) -> Verdict:
+    if not NAME_PATTERN.fullmatch(command.namespace):
+        return refuse(R.INVALID_NAME, "namespace")
+    if not command.key:
+        return refuse(R.INVALID_FIELD, "key")
+    record = state.records.get((command.namespace, command.key))
+    if record is None and len(state.records) >= RECORDS_MAX:
+        return refuse(R.LIMIT_REACHED, f"{RECORDS_MAX} records")
+    if state.record_bytes + _size(command) - _size(record) > RECORD_BYTES_MAX:
+        return refuse(R.LIMIT_REACHED, f"{RECORD_BYTES_MAX} bytes of records")
+    return _judge_version(record, command.expected_version)
+
+
+def _judge_delete(state: State, command: DeleteRecord) -> Verdict:
+    record = state.records.get((command.namespace, command.key))
+    if record is None:
+        return refuse(R.UNKNOWN_RECORD, command.key)
+    return _judge_version(record, command.expected_version)
+
+
+def _delete(state: State, out: Emitter, command: DeleteRecord) -> None:
+    state.record_bytes -= _size(state.records.pop((command.namespace, command.key)))
+    out.emit(RecordChanged(1, _written(state, out, command, b"")))
+
+
+RECORD_RULES: dict[type, AdminRule] = {DeleteRecord: AdminRule(_judge_delete, _delete)}

@@ -1,0 +1,24 @@
+"""Snapshot sections for records and withdrawal holds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from exchange.engine.reference.accounts.transfer import store_hold
+from exchange.engine.reference.control.record_store import store_record
+from exchange.engine.reference.snapshot.section import Section
+from exchange.engine.reference.state import State
+from exchange.model.records import STORED_RECORD, WITHDRAWAL_HOLD
+from exchange.model.rules_version import RULES_9
+from exchange.model.transfer import WithdrawalHold
+
+
+def _hold_rows(state: State) -> Iterable[WithdrawalHold]:
+    for (account_id, currency), amount in sorted(state.withdrawal_holds.items()):
+        yield WithdrawalHold(account_id, amount, currency)
+
+
+SERVICE_SECTIONS: tuple[Section, ...] = (
+    Section(STORED_RECORD, lambda state: state.records.values(), store_record, since=RULES_9),
+    Section(WITHDRAWAL_HOLD, _hold_rows, store_hold, since=RULES_9),
+)

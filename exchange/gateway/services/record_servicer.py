@@ -1,0 +1,109 @@
+"""RecordService: small replicated records."""
+
+from __future__ import annotations
+
+from exchange.api.v1 import record_service_pb2 as pb
+from exchange.gateway.access.principal import operator_of
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.translate import field_checks as check
+from exchange.gateway.translate.admin_outcome import read_outcome
+from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.page_token import decode_named_token, encode_page_token, page_size
+from exchange.model.codec import encode_command
+from exchange.model.command import Command
+from exchange.model.event_scan import kinds_of
+from exchange.model.record_store import (
+    ANY_VERSION,
+    VALUE_BYTES_MAX,
+    DeleteRecord,
+    PutRecord,
+    RecordChanged,
+    StoredRecord,
+)
+
+PAGE_RECORDS_MAX = 200
+"""A page of the largest records stays below gRPC's default of 4 MiB."""
+
+_WRITTEN = kinds_of(RecordChanged)
+
+
+class RecordServicer:
+    """Answers RecordService."""
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self._desk = AdminDesk(core)
+
+    async def PutRecord(self, request: pb.PutRecordRequest, call: Call) -> pb.PutRecordResponse:
+        """Write a record."""
+        by = self._desk.signature(call, request.request_id)
+        if len(request.value) > VALUE_BYTES_MAX:
+            raise check.fault("value", f"{len(request.value)} bytes, at most {VALUE_BYTES_MAX} fit")
+        command = PutRecord(_expected(request), *_name(request), request.value, **by)
+        outcome = await self._core.submit(encode_command(command), 1)
+        response = pb.PutRecordResponse(
+            header=response_header(self._core, outcome.batch.head.log_index),
+            poss_dup=read_outcome(outcome, self._core.directory).poss_dup,
+        )
+        for _, _, event in outcome.of_kinds(_WRITTEN):
+            if isinstance(event, RecordChanged):
+                response.version = event.record.version
+        return response
+
+    @admin_rpc(pb.DeleteRecordResponse)
+    def DeleteRecord(self, request: pb.DeleteRecordRequest, by: Signature) -> Command:
+        """Delete a record."""
+        return DeleteRecord(_expected(request), *_name(request), **by)
+
+    async def GetRecord(self, request: pb.GetRecordRequest, call: Call) -> pb.GetRecordResponse:
+        """Read a record."""
+        operator_of(call.principal)
+        namespace, key = _name(request)
+        found = await self._core.query(lambda engine: engine.records(namespace, key, 1))
+        record = _message(found[0]) if found and found[0].key == key else None
+        return pb.GetRecordResponse(header=response_header(self._core), record=record)
+
+    async def ListRecords(
+        self, request: pb.ListRecordsRequest, call: Call
+    ) -> pb.ListRecordsResponse:
+        """A page of records."""
+        operator_of(call.principal)
+        namespace, prefix = check.required_name(request.namespace, "namespace"), request.prefix
+        size = min(page_size(request.page_size), PAGE_RECORDS_MAX)
+        start = decode_named_token(request.page_token, namespace, prefix)[1] or prefix
+        rows = await self._core.query(lambda engine: engine.records(namespace, start, size + 1))
+        rows = [row for row in rows if row.key.startswith(prefix)]
+        token = encode_page_token(0, namespace, prefix, name=rows[size].key) if rows[size:] else ""
+        return pb.ListRecordsResponse(
+            header=response_header(self._core),
+            records=map(_message, rows[:size]),
+            next_page_token=token,
+        )
+
+
+def _name(
+    request: pb.PutRecordRequest | pb.DeleteRecordRequest | pb.GetRecordRequest,
+) -> tuple[str, str]:
+    if not request.key:
+        raise check.fault("key", "is required")
+    return check.required_name(request.namespace, "namespace"), check.text(request.key, "key")
+
+
+def _expected(request: pb.PutRecordRequest | pb.DeleteRecordRequest) -> int:
+    if request.HasField("expected_version"):
+        return check.not_negative(request.expected_version, "expected_version")
+    return ANY_VERSION
+
+
+def _message(row: StoredRecord) -> pb.Record:
+    record = pb.Record(
+        namespace=row.namespace,
+        key=row.key,
+        value=row.value,
+        version=row.version,
+        operator=row.operator,
+    )
+    record.update_time.FromNanoseconds(row.ts_ns)
+    return record

@@ -1,0 +1,53 @@
+"""Small replicated records with compare-and-set, in which services keep their state (R12.1)."""
+
+from __future__ import annotations
+
+import msgspec
+
+VALUE_BYTES_MAX = 16_384
+RECORDS_MAX = 1_000_000
+RECORD_BYTES_MAX = 256 << 20
+"""Keys and values of all records together."""
+
+ANY_VERSION = -1
+"""As `expected_version`: write unconditionally. 0 means that the record must not exist."""
+
+
+class PutRecord(msgspec.Struct, frozen=True, gc=False):
+    """Write a record if it has the expected version."""
+
+    expected_version: int
+    namespace: str
+    key: str
+    value: bytes
+    request_id: str
+    operator: str
+
+
+class DeleteRecord(msgspec.Struct, frozen=True, gc=False):
+    """Delete a record if it has the expected version."""
+
+    expected_version: int
+    namespace: str
+    key: str
+    request_id: str
+    operator: str
+
+
+class StoredRecord(msgspec.Struct, frozen=True, gc=False):
+    """A record and its last write; `version` is the sequence number of that write's event."""
+
+    version: int
+    ts_ns: int
+    namespace: str
+    key: str
+    value: bytes
+    request_id: str
+    operator: str
+
+
+class RecordChanged(msgspec.Struct, frozen=True, gc=False):
+    """A record was written or deleted. A retried write reports the same version again."""
+
+    deleted: int
+    record: StoredRecord
