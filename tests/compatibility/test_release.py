@@ -1,0 +1,111 @@
+"""Programs and data of release 0.1.0 (commit 91856c8) keep working. `record.py` made the files."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from chaos.checks.journal_reader import entries
+from cli.local.ports import free_ports
+from exchange.engine.build import BUILT_ENGINES, build_engine
+from tests.cli.conftest import Exctl, Up, exchange, own_settings, run  # noqa: F401
+from tests.compatibility.interfaces import breaks, describe
+from tests.tidy_source import ROOT
+
+RELEASE = Path(__file__).with_name("0.1.0")
+
+
+def unpack(name, folder):
+    with tarfile.open(RELEASE / f"{name}.tar.xz") as archive:
+        archive.extractall(folder, filter="data")
+
+
+def test_the_grpc_api_has_no_breaking_change():
+    buf = Path(sys.executable).with_name("buf")
+    command = [buf, "breaking", ROOT / "proto", "--against", RELEASE / "api.binpb"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+
+
+def test_commands_flags_config_keys_and_python_names_remain():
+    released = json.loads(gzip.decompress((RELEASE / "interfaces.json.gz").read_bytes()))
+
+    assert list(breaks(released, describe(imported=True))) == []
+
+
+@pytest.mark.parametrize(
+    "new", [{}, {"a": {"position": 1}}, {"a": {"position": 0}, "b": {"required": True}}]
+)
+def test_a_break_is_caught(new):
+    assert len(list(breaks({"a": {"position": 0}}, new))) == 1
+
+
+def test_the_released_examples_run(tmp_path):
+    unpack("examples", tmp_path)
+    for words in (["simulation.py", "--orders=300"], ["market_maker.py", "--help"]):
+        assert subprocess.check_output([sys.executable, *words], cwd=tmp_path)
+
+
+@pytest.mark.parametrize("name", BUILT_ENGINES)
+def test_a_released_log_replays_to_its_digests(name, tmp_path):
+    unpack("single-killed", tmp_path)
+    digest = json.loads((tmp_path / "answers.json").read_text())["digest"]
+    engine = build_engine(name)
+    for entry in entries(tmp_path / "data", 1, int(digest["log_index"])):
+        engine.apply(entry)
+
+    assert engine.events_digest().hex() == digest["events_digest"]
+    assert engine.digest().hex() == digest["state_digest"]
+
+
+def released_fields(answer, released):
+    """The answer without fields that were added since, or that a restart advances."""
+    if isinstance(released, dict):
+        keys = released.keys() - {"header", "seq"}
+        return {key: released_fields(answer[key], released[key]) for key in keys}
+    if isinstance(released, list):
+        return [released_fields(*pair) for pair in zip(answer, released, strict=True)]
+    return answer
+
+
+def relocate(data):
+    """Give a recorded cluster free ports and valid certificates."""
+    configs = list(data.glob("nodes/*/node.toml"))
+    port = re.compile(r"(?<=127\.0\.0\.1:)\d+")
+    old = set(port.findall(configs[0].read_text()))
+    new = dict(zip(old, free_ports(len(old)), strict=True))
+    for config in configs:
+        config.write_text(port.sub(lambda found: str(new[found[0]]), config.read_text()))
+    assert run("pki", "init", str(data / "pki"), "--nodes", "n1,n2,arbiter,dr").exit_code == 0
+
+
+@pytest.mark.parametrize("end", ["stopped", "killed"])
+@pytest.mark.parametrize("shape", ["single", pytest.param("cluster", marks=pytest.mark.slow)])
+def test_a_released_directory_opens_whole_and_trades(shape, end, tmp_path):
+    unpack(f"{shape}-{end}", tmp_path)
+    data, answers = tmp_path / "data", json.loads((tmp_path / "answers.json").read_text())
+    del answers["digest"]
+    del answers["book ABC"]["status"]["transact_time"]  # of the restart, in 0.1.0 too
+    if shape == "cluster":
+        relocate(data)
+    flags = ["--single", "--port", "0"] if shape == "single" else []
+    started = exchange("up", "--detach", "--data", str(data), *flags)
+    try:
+        assert started.returncode == 0, started.stderr
+        exctl = Exctl(Up(data).endpoint)
+        for words, released in answers.items():
+            answer = exctl.json(*words.split())
+            assert released_fields(answer, released) == released_fields(released, released), words
+        sell = ("order", "submit", "--member", "bob", "ABC", "sell", "1", "99.50", "--cl-ord-id")
+        assert exctl.json(*sell, "b2")["poss_dup"]
+        assert exctl.json(*sell, "b3")["reports"][-1]["trade_id"] == "3"
+    finally:
+        exchange("down", "--data", str(data))
