@@ -35,15 +35,18 @@ SEED = pytest.StashKey[int]()
 pytest.register_assert_rewrite("tests.properties")  # a judge that objects shows the values
 
 # deadline: two shared cores stall any example for longer than it takes; pytest-timeout is the bound
-settings.register_profile("dev", deadline=None, max_examples=50)
+settings.register_profile("dev", deadline=None, max_examples=50, derandomize=True)
 settings.register_profile(
     "ci",
     deadline=None,
     max_examples=100,
+    derandomize=True,
     print_blob=True,
     suppress_health_check=[HealthCheck.too_slow],
 )
-settings.register_profile("thorough", parent=settings.get_profile("ci"), max_examples=5_000)
+settings.register_profile(
+    "thorough", parent=settings.get_profile("ci"), max_examples=5_000, derandomize=False
+)
 settings.load_profile(os.environ.get("LOCKSTEP_HYPOTHESIS") or ("ci" if IN_CI else "dev"))
 
 

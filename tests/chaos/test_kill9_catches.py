@@ -40,6 +40,7 @@ def test_a_faulty_node_is_caught(fault: str, expected: set[str], tmp_path: Path)
 
 
 @pytest.mark.timeout(180)
+@pytest.mark.slow
 def test_a_sound_node_started_the_same_way_passes(tmp_path: Path) -> None:
     summary = run_with("none", tmp_path)
 

@@ -22,6 +22,7 @@ def play(name: str, directory: Path, seed: int) -> None:
 
 
 @pytest.mark.timeout(200)
+@pytest.mark.slow
 def test_an_auction_survives_the_death_of_its_primary(tmp_path: Path, seed: int) -> None:
     play(ALWAYS, tmp_path / "run", seed)
 
@@ -34,6 +35,7 @@ def test_it_does_not_happen_here(tmp_path: Path, seed: int, name: str) -> None:
 
 
 @pytest.mark.timeout(200)
+@pytest.mark.slow
 def test_the_other_site_takes_over_and_the_old_one_is_not_heard(tmp_path: Path) -> None:
     lines: list[str] = []
     summary = dr_move.run(tmp_path / "run", tell=lines.append)

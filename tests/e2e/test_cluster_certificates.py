@@ -12,6 +12,7 @@ from exchange.node.cluster.arbiter_node import ArbiterNode
 from tests.e2e.cluster_rig import clustered
 
 
+@pytest.mark.slow
 async def test_every_node_tells_that_its_certificates_end_and_takes_over_new_ones(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -26,6 +26,7 @@ BENT = () if shim.missing() else ("hung_disk_primary", "clock_swing_primary")
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.slow
 def test_kills_lose_nothing(tmp_path: Path, seed: int) -> None:
     lines: list[str] = []
     faults = draw(seed, KILLS, KILLED)
@@ -40,6 +41,7 @@ def test_kills_lose_nothing(tmp_path: Path, seed: int) -> None:
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.slow
 def test_partitions_a_hung_disk_and_a_wrong_clock_lose_nothing(tmp_path: Path, seed: int) -> None:
     lines: list[str] = []
     faults = [FAULTS[name] for name in (*PARTED, *BENT)]

@@ -69,6 +69,7 @@ async def test_a_standby_takes_over_and_the_old_primary_comes_back(tmp_path: Pat
         await cluster.until(lambda: cluster.data(name).core.role == "standby", "a standby again")
 
 
+@pytest.mark.slow
 async def test_an_isolated_primary_refuses_and_its_tail_is_cut_off(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         old = await cluster.primary()
@@ -183,6 +184,7 @@ async def test_all_nodes_stop_and_come_back_with_everything(tmp_path: Path) -> N
         await cluster.level("n1", "n2", "dr")
 
 
+@pytest.mark.slow
 async def test_a_node_that_is_far_behind_takes_a_snapshot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

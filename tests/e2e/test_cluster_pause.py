@@ -32,6 +32,7 @@ async def test_with_pause_one_copy_acknowledges_only_what_an_operator_accepts(
 
 
 @pytest.mark.parametrize("lost", ["fenced", "silent"])
+@pytest.mark.slow
 async def test_a_client_of_all_nodes_hears_what_a_paused_cluster_waits_for(
     tmp_path: Path, lost: str
 ) -> None:

@@ -106,6 +106,7 @@ def started(directory: Path, settings: Settings) -> NodeProcess:
 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("fault", SMALL)
+@pytest.mark.slow
 def test_a_node_whose_disk_cannot_be_written_stops_and_loses_nothing(
     tmp_path: Path, fault: str
 ) -> None:

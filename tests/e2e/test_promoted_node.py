@@ -22,6 +22,7 @@ def configure(cluster: Cluster, name: str, **settings: int) -> None:
     path.write_text("\n".join(lines))
 
 
+@pytest.mark.slow
 async def test_dr_is_promoted_and_the_old_generation_refuses(tmp_path: Path) -> None:
     cluster = Cluster(tmp_path)
     await cluster.start()
@@ -76,6 +77,7 @@ async def test_dr_is_promoted_and_the_old_generation_refuses(tmp_path: Path) -> 
             await cluster.stop(name)
 
 
+@pytest.mark.slow
 async def test_a_promoted_node_that_had_a_copy_waits_for_it_or_for_people(tmp_path: Path) -> None:
     cluster = Cluster(tmp_path)
     await cluster.start()

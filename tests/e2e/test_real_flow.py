@@ -124,6 +124,7 @@ def run(
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.slow
 def test_restarts_change_nothing(tape: Tape, tmp_path: Path, seed: int) -> None:
     node = NodeProcess(tmp_path)
 
@@ -135,6 +136,7 @@ def test_restarts_change_nothing(tape: Tape, tmp_path: Path, seed: int) -> None:
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.slow
 def test_batching_changes_nothing(tape: Tape, tmp_path: Path, seed: int) -> None:
     chance = random.Random(seed)
     sizes = (chance.randrange(1, 3_000) for _ in itertools.count())
@@ -144,6 +146,7 @@ def test_batching_changes_nothing(tape: Tape, tmp_path: Path, seed: int) -> None
     assert content == tape.content
 
 
+@pytest.mark.slow
 def test_another_tape_has_another_content(tape: Tape) -> None:
     shorter = tape_of(PREFIX // 10)
 

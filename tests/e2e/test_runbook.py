@@ -70,6 +70,7 @@ def node(tmp_path: Path) -> Iterator[Up]:
         yield found
 
 
+@pytest.mark.slow
 def test_the_page_shows_what_happens(node: Up, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("EXCTL_CONFIG", "/nowhere/config.toml")
     for step in shown(PAGE.read_text("utf-8")):

@@ -115,6 +115,7 @@ class RandomTrader:
 
 
 @pytest.mark.parametrize("run", range(3))
+@pytest.mark.slow
 def test_a_busy_market_is_what_its_events_tell(run: int, seed: int) -> None:
     """I5, I8, I9, R4, R5, R10, R11 over 2,500 commands in entries of up to 12.
 

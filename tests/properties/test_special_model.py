@@ -145,6 +145,7 @@ class Comparison:
 
 
 @pytest.mark.parametrize("number", range(often(2, in_ci=4)))
+@pytest.mark.slow
 def test_the_engine_does_what_the_slow_market_does(number: int, seed: int) -> None:
     run = Comparison(random.Random(seed + number))
     for _ in range(250):

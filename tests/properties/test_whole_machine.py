@@ -110,6 +110,7 @@ class Run:
 
 
 @pytest.mark.parametrize("number", range(RUNS))
+@pytest.mark.slow
 def test_a_long_run_restored_at_every_kth_entry(number: int, seed: int) -> None:
     """R11.4, I10: restored engines agree in every later event and digest, whatever is sent.
 

@@ -49,6 +49,7 @@ def without_a_leader_s(cluster: Cluster, seconds: float) -> float:
 
 
 @pytest.mark.parametrize("is_silent", [True, False])
+@pytest.mark.slow
 def test_who_reaches_all_leads_while_the_arbiter_does_not(clock: Clock, is_silent: bool) -> None:
     cluster = led_by_the_arbiter(clock)
     cluster.network.cut("a", ARBITER)

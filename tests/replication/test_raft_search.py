@@ -24,6 +24,7 @@ def test_the_search_finds_what_the_bare_library_loses(seed: int) -> None:
 
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize("chunk", range(3))
+@pytest.mark.slow
 def test_nothing_is_lost_by_ours(load: str, chunk: int) -> None:
     for seed in range(chunk * SEEDS // 3, (chunk + 1) * SEEDS // 3):
         verdict = search(seed, load, is_ours=True)

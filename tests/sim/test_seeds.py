@@ -25,6 +25,7 @@ def kept_seeds() -> list[int]:
 
 
 @pytest.mark.parametrize("first", range(0, SEEDS, CHUNK))
+@pytest.mark.slow
 def test_no_seed_breaks_an_invariant(first: int) -> None:
     for seed in range(first, first + CHUNK):
         outcome = run(seed)
@@ -37,6 +38,7 @@ def test_a_seed_that_once_failed_holds(seed: int) -> None:
     assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
 
 
+@pytest.mark.slow
 def test_the_faults_are_many_and_hit_the_cluster() -> None:
     """A simulator that injures nothing proves nothing."""
     outcomes = [run(seed) for seed in range(10)]

@@ -50,6 +50,7 @@ def test_every_flipped_bit_of_a_commit_id_is_detected(damaged: Path, environment
 
 
 @pytest.mark.parametrize("environment", ["log", "index"])
+@pytest.mark.slow
 def test_any_flipped_byte_is_detected_or_was_not_in_use(
     sound: Path, tmp_path_factory: pytest.TempPathFactory, environment: str
 ) -> None:

@@ -66,6 +66,7 @@ def test_a_scan_whose_entries_are_dropped_meanwhile_says_so(tmp_path: Path) -> N
         assert caught.value.first == 9_000
 
 
+@pytest.mark.slow
 def test_readers_beside_the_writer_see_whole_prefixes(tmp_path: Path) -> None:
     with DataDirectory.open(tmp_path / "d", create=True) as directory:
         journal, events = directory.journal, directory.events
@@ -127,6 +128,7 @@ def test_a_paced_snapshot_keeps_to_its_rate(tmp_path: Path) -> None:
         assert time.monotonic() - start >= 4 / 20
 
 
+@pytest.mark.slow
 def test_a_running_node_can_be_verified_while_it_writes(tmp_path: Path) -> None:
     with DataDirectory.open(tmp_path / "d", create=True) as directory:
         journal, events = directory.journal, directory.events

@@ -137,6 +137,7 @@ async def test_a_feed_has_so_many_readers_of_one_caller(
                 await asyncio.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_thousands_of_sessions_at_once_all_log_on(venue: Venue) -> None:
     """GRPC's own bounds, of calls that wait and of streams a connection, dropped some of them."""
     options = [("grpc.use_local_subchannel_pool", 1)]

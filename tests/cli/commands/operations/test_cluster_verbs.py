@@ -150,6 +150,7 @@ def test_status_is_short_and_has_nothing_that_nobody_knows(running: Running) -> 
     assert not {"MiB", "GiB", "0"} & {*down}
 
 
+@pytest.mark.slow
 def test_operators_steer_from_the_command_line(running: Running) -> None:
     why = ("--reason", "drill")
     assert as_json(running, "cluster", "fence", "n2", "--yes", *why)["fenced"] == {"n2": "drill"}

@@ -89,6 +89,7 @@ class Prophet:
 
 
 @pytest.mark.parametrize("run", range(1 + RUNS))
+@pytest.mark.slow
 def test_what_is_foreseen_comes(run: int, seed: int) -> None:
     """The first run is the same every time: it shows that all is drawn."""
     prophet = Prophet(seed if run else 0)

@@ -29,6 +29,7 @@ COMMANDS = int(os.environ.get("LOCKSTEP_FUZZ_COMMANDS") or often(100_000, in_ci=
 
 
 @pytest.mark.parametrize("run", range(RUNS))
+@pytest.mark.slow
 def test_engines_agree_on_random_commands(run: int, seed: int) -> None:
     """I3, R11.4: equal entries, equal bytes."""
     for number in range(-(-COMMANDS // (RUNS * COMMANDS_A_COURSE))):

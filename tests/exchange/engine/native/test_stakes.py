@@ -32,6 +32,7 @@ ENTRIES = 300
 
 
 @pytest.mark.parametrize("run", range(often(8, in_ci=24)))
+@pytest.mark.slow
 def test_portfolios_are_the_same_after_every_command(run: int, seed: int) -> None:
     """The first account is asked for each time, the others now and then: changes pile up there.
 
