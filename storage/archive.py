@@ -1,7 +1,7 @@
 """The archive: old parts of the log, in files of their own before they leave the database.
 
-Room: moves the beginning of the log into segments, reads it from there, and prunes a directory
-that no node has open. Which entries may go is not decided here (`exchange.node.data.retention`).
+Moves the beginning of the log into segments, reads it from there, and prunes a directory that no
+node has open. Which entries may go is not decided here (`exchange.node.data.retention`).
 
 Order, so that no record is ever in neither place: a segment is written, flushed and read back;
 then its entries are deleted; then the events made of them. A crash in between leaves entries in

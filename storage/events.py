@@ -1,11 +1,10 @@
 """Event batches in LMDB, and the index by which queries find them.
 
-Room: stores batches of opaque events, contiguous in their sequence, and index records, in the
-index environment. All of it is derived from the log and can be rebuilt by replay; it must not be
-needed to decide anything.
-Invariants: sequences are contiguous from `first_seq` to `last_seq`; a batch that is appended again
-(replay after a restart) must be byte-equal to the stored one, else the replay was not
-deterministic and is refused. Threads: one writer at a time; any thread may read.
+Stores batches of opaque events, contiguous in their sequence, and index records, in the index
+environment. All of it is derived from the log and can be rebuilt by replay; it must not be needed
+to decide anything. Invariants: sequences are contiguous from `first_seq` to `last_seq`; a batch
+that is appended again (replay after a restart) must be byte-equal to the stored one, else the
+replay was not deterministic and is refused. Threads: one writer at a time; any thread may read.
 """
 
 from __future__ import annotations

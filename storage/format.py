@@ -1,8 +1,8 @@
 """Byte layouts of every record and key that storage writes.
 
-Room: pure functions between values and bytes. No file, no LMDB, no order, no event.
-Invariant: no record is believed before its CRC32C, which also covers where the record belongs,
-so a flipped byte and a record that turned up at another key are both found.
+No file, no LMDB, no order, no event. Invariant: no record is trusted before its CRC32C, which also
+covers where the record belongs, so a flipped byte and a record that turned up at another key are
+both found.
 
 Keys (big-endian, so that byte order is numeric order)
 

@@ -1,7 +1,7 @@
 """The journal: the durable, ordered log of entries of one node.
 
-Room: entries are opaque bytes at consecutive indexes, the first is 1. It must not know what an
-entry means. The sequencer appends, and only what `append` has returned for may be acknowledged.
+Entries are opaque bytes at consecutive indexes, the first is 1. It must not know what an entry
+means. The sequencer appends, and only what `append` has returned for may be acknowledged.
 
     append ─▶ write-ahead log, one flush ─▶ memory ─▶ LMDB, many appends in one transaction
               (`storage.wal`)                         (`storage.log_table`)

@@ -1,7 +1,7 @@
 """The log as LMDB holds it: entries by index, the base that they go on from, what is committed.
 
-Room: entries are opaque bytes at consecutive indexes, the first is 1. It must not know what an
-entry means, nor of the write-ahead log in front of it (`storage.journal`).
+Entries are opaque bytes at consecutive indexes, the first is 1. It must not know what an entry
+means, nor of the write-ahead log in front of it (`storage.journal`).
 
 Invariants
     - indexes are contiguous from `first_index` to `last_index`;

@@ -1,7 +1,7 @@
 """The marker file `LOCKSTEP`: says that a directory is ours, of which format and cluster.
 
-Room: encodes, checks and writes one small JSON file. Invariant: the file is byte for byte the
-canonical encoding of its fields, so that any flipped byte is found.
+Encodes, checks and writes one small JSON file. Invariant: the file is byte for byte the canonical
+encoding of its fields, so that any flipped byte is found.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """In-memory twins of journal and meta, for tests and for nodes that keep nothing.
 
-Room: the same calls, bounds and errors as the LMDB ones (tests/contracts holds both to it), no
-durability. `truncate_suffix` still writes its quarantine file: the tail is evidence either way.
-The twins of the snapshot and the event store are in `storage.memory_index`.
+The same calls, bounds and errors as the LMDB ones (tests/contracts holds both to it), no
+durability. `truncate_suffix` still writes its quarantine file: the tail is evidence either way. The
+twins of the snapshot and the event store are in `storage.memory_index`.
 """
 
 from __future__ import annotations

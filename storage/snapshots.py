@@ -1,9 +1,9 @@
-"""Snapshots in LMDB: written in paced chunks, believed only when every byte checks.
+"""Snapshots in LMDB: written in paced chunks, trusted only when every byte checks.
 
-Room: stores payloads at log positions in the index environment, apart from the log, because a
-snapshot in the log's environment would block its commits for as long as it takes. It must not know
-what a payload means, and must not be written by two threads at once (a lock sees to it). Any thread
-may read.
+Stores payloads at log positions in the index environment, apart from the log, because a snapshot in
+the log's environment would block its commits for as long as it takes. It must not know what a
+payload means, and must not be written by two threads at once (a lock sees to it). Any thread may
+read.
 
 Order of a write: each chunk in its own transaction, so that other writers of the environment wait
 for one chunk at most; then the manifest. A crash in between leaves chunks without a manifest,

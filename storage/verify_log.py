@@ -1,8 +1,8 @@
 """The check of every entry of the log: bytes, place, chain, and that its key finds it.
 
-Room: one pass over the database `log` for `storage.verify_content`; goes on after a fault, so that
-all damaged entries are named. Works beside a running node: read transactions are short, and what
-the node drops from either end meanwhile is not a fault.
+One pass over the database `log` for `storage.verify_content`; goes on after a fault, so that all
+damaged entries are named. Works beside a running node: read transactions are short, and what the
+node drops from either end meanwhile is not a fault.
 """
 
 from __future__ import annotations

@@ -156,7 +156,7 @@ class RiskServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def AdjustPosition(self, request, context):
-        """Records securities that come to an account or leave it.
+        """Records a deposit or withdrawal of securities.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -52,7 +52,7 @@ class RiskServiceStub:
     AdjustCash: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustCashRequest, _risk_service_pb2.AdjustCashResponse]
     """Records money that comes to an account or leaves it; never more than it can spare."""
     AdjustPosition: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustPositionRequest, _risk_service_pb2.AdjustPositionResponse]
-    """Records securities that come to an account or leave it."""
+    """Records a deposit or withdrawal of securities."""
     BustTrade: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.BustTradeRequest, _risk_service_pb2.BustTradeResponse]
     """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4)."""
     CorrectTrade: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.CorrectTradeRequest, _risk_service_pb2.CorrectTradeResponse]
@@ -84,7 +84,7 @@ class RiskServiceAsyncStub(RiskServiceStub):
     AdjustCash: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustCashRequest, _risk_service_pb2.AdjustCashResponse]  # type: ignore[assignment]
     """Records money that comes to an account or leaves it; never more than it can spare."""
     AdjustPosition: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustPositionRequest, _risk_service_pb2.AdjustPositionResponse]  # type: ignore[assignment]
-    """Records securities that come to an account or leave it."""
+    """Records a deposit or withdrawal of securities."""
     BustTrade: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.BustTradeRequest, _risk_service_pb2.BustTradeResponse]  # type: ignore[assignment]
     """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4)."""
     CorrectTrade: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.CorrectTradeRequest, _risk_service_pb2.CorrectTradeResponse]  # type: ignore[assignment]
@@ -161,7 +161,7 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.AdjustPositionRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.AdjustPositionResponse, _abc.Awaitable[_risk_service_pb2.AdjustPositionResponse]]:
-        """Records securities that come to an account or leave it."""
+        """Records a deposit or withdrawal of securities."""
 
     @_abc_1.abstractmethod
     def BustTrade(

@@ -1,8 +1,7 @@
-"""A stream that misses nothing, executions or trades: from a sequence number on, never conflated.
+"""Stream executions or trades from a sequence number, without conflation.
 
-Room: its course. History first, then what happens, many events a message, a heartbeat when idle. A
-reader that falls behind the feed's bound is cut with SLOW_READER and the sequence number to resume
-from. What the events become is the codec's matter: parts of a message merge by being joined.
+History comes first, then live events and heartbeats. A slow reader gets SLOW_READER with a resume
+point.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """MarketDataService: displayed books and the trade tape, snapshots and streams.
 
-Room: one method per RPC; trading status is mixed in from `trading_status.py`. Books are conflated
-by the feed for slow readers; trades are not, a slow reader is cut with the sequence number to
-resume from. Needs no principal.
+One method per RPC; trading status is mixed in from `trading_status.py`. Books are conflated by the
+feed for slow readers; trades are not, a slow reader is cut with the sequence number to resume from.
+Needs no principal.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""MarketDataService: how instruments trade, once and as a stream.
-
-Room: trading states and public events as messages; who is told when is the feed's. Operators stay
-unnamed here: their reasons are public, their names are not. Needs no principal.
-"""
+"""MarketDataService: trading status. Operators' reasons are public; their names are not."""
 
 from __future__ import annotations
 
