@@ -15,6 +15,7 @@ import xxhash
 
 DATA: Final = "data"
 DR: Final = "dr"
+REPLICA: Final = "replica"
 ARBITER: Final = "arbiter"
 PROMOTED: Final = "promoted"
 """What a DR node says of itself that an operator promoted: it leads by a register of its own."""
@@ -32,7 +33,7 @@ class Identity(msgspec.Struct, frozen=True):
         cluster_id: identity of the cluster, made once.
         generation: of the cluster, from 1; raised by the promotion of a DR node.
         name: of the node, as in the certificate of its links.
-        kind: DATA, DR or ARBITER.
+        kind: DATA, DR, REPLICA or ARBITER.
         incarnation: of the data directory; never 0, never the same for a new directory.
         boot_id: of this start of the process; never 0.
         software: version of the program, "major.minor.patch", optionally `with_newest_rules`.
@@ -66,6 +67,7 @@ class PeerPlan(msgspec.Struct, frozen=True):
 
     name: str
     kind: str
+    instance: int = 1
 
 
 class ClusterPlan(msgspec.Struct, frozen=True):

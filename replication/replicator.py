@@ -20,6 +20,7 @@ from typing import Final
 
 from replication.guarded_replica import GuardedReplica
 from replication.hooks import Hooks, LinkRefused
+from replication.identity import ClusterPlan
 from replication.links.port import Links
 from replication.log_view import PRIMARY, EntryJournal, LogView
 from replication.protocol import messages as m
@@ -215,6 +216,10 @@ class Replicator(GuardedReplica):
     def peer_rules(self) -> dict[str, int]:
         """See `Replica.peer_rules`. Takes no lock, because the committer asks under its own."""
         return self._replica.peer_rules()
+
+    def set_plan(self, plan: ClusterPlan) -> None:
+        """Work with a changed node list."""
+        self._step(lambda now_ns: self._replica.on_plan(now_ns, plan))
 
     def snapshot_stored(self) -> None:
         """A new snapshot may be given away."""

@@ -249,7 +249,8 @@ class Nemesis:
                 return False
         return self._register.value.version > 0
 
-    def _lose(self, node: SimNode) -> bool:
+    def lose(self, node: SimNode) -> bool:
+        """Write off a node's disk, if another copy remains."""
         if not self._is_spare(node):
             return False
         self._checks.lost_disks.add((node.name, node.disk.incarnation))
@@ -257,14 +258,14 @@ class Nemesis:
 
     def _wipe(self) -> None:
         node = self._any()
-        if not node.is_corrupt and self._lose(node):
+        if not node.is_corrupt and self.lose(node):
             node.end(power=True, why="wiped")
             node.wipe()
             self._later(1_000, lambda: self._restart(node))
 
     def _flip(self) -> None:
         node = self._any()
-        if node.disk.last_index > node.disk.base_index and self._lose(node):
+        if node.disk.last_index > node.disk.base_index and self.lose(node):
             node.end(power=False, why="bit flip")
             node.disk.flip()
             self._later(1_000, lambda: self._restart(node))
@@ -278,7 +279,7 @@ class Nemesis:
         def restore() -> None:
             if node.disk.incarnation != copy.incarnation or node.is_corrupt:
                 return
-            if copy.last_index < self._register.value.committed and self._lose(node):
+            if copy.last_index < self._register.value.committed and self.lose(node):
                 node.end(power=True, why="an old copy is restored")
                 node.replace_disk(copy)
                 self._register.remember(node.name, version)

@@ -8,6 +8,7 @@ keepalive ends.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Protocol
 
 from chaos.sim.world import MS, US, World
@@ -57,6 +58,7 @@ class Network:
         self._numbers = 0
         self.delay_spike_ns = 0
         self.frames = 0
+        self.may_link: Callable[[str, str], bool] = lambda _one, _other: True
 
     def add(self, endpoint: Endpoint) -> None:
         """Put a node on the network."""
@@ -169,6 +171,7 @@ class Network:
                 self.break_pair(one, other)
             return
         both = self._endpoints[one].is_up and self._endpoints[other].is_up
+        both = both and self.may_link(one, other)
         if both and self.reaches(one, other) and self.reaches(other, one) and world.odds(15):
             self._numbers += 1
             made = Connection(self._numbers, one, other)

@@ -17,7 +17,7 @@ from chaos.sim.venue import Venue
 from chaos.sim.world import MS, World
 from exchange.engine.port import Engine
 from exchange.model.batch import Outcome
-from replication.identity import DATA, Identity
+from replication.identity import DATA, ClusterPlan, Identity
 from replication.log_view import PRIMARY
 from replication.protocol import effects as e
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
@@ -176,6 +176,12 @@ class SimNode:
         if self.is_up:
             self.answers += 1
             self._input(self.replica.request(self.now(), self.answers, verb, subject, "sim"))
+
+    def set_plan(self, plan: ClusterPlan) -> None:
+        """Its node list changes."""
+        self.plan = plan
+        if self.is_up:
+            self._input(self.replica.on_plan(self.now(), plan))
 
     def promote(self) -> None:
         """An operator promotes this DR node; it refuses while it hears a primary."""

@@ -15,6 +15,7 @@ from chaos.sim.nemesis import Nemesis
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.promotion import Promotion
+from chaos.sim.reconfiguration import Reconfiguration
 from chaos.sim.register_model import RegisterModel
 from chaos.sim.venue import MEMBERS
 from chaos.sim.world import SECOND, World
@@ -132,6 +133,9 @@ class Simulation:
     def play(self) -> None:
         """The phases of a run. Raises Violation."""
         world = self.world
+        changes = None
+        if world.seed in shapes.RECONFIGURATION_SEEDS:
+            changes = Reconfiguration(world, self.nodes, self.network, self.nemesis)
         self.network.start()
         self.register.start()
         for node in self.nodes.values():
@@ -143,6 +147,8 @@ class Simulation:
             world.run(FAULTS_NS)
         else:
             self._tell(self.story)
+        if changes is not None:
+            changes.stop()
         self.nemesis.stop()
         stopped = world.now
         self._unfence_all()

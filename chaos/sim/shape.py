@@ -5,10 +5,13 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from chaos.sim.world import World
-from replication.identity import DATA, DR, ClusterPlan, PeerPlan
+from replication.identity import DATA, DR, REPLICA, ClusterPlan, PeerPlan
 
 PROMOTION_SEEDS = 100_000_000
 """Seeds from here on tell the story of `promotion.py`; those below draw what they always drew."""
+
+RECONFIGURATION_SEEDS = range(90_000_000, PROMOTION_SEEDS)
+"""These seeds add, remove and replace nodes (`reconfiguration.py`)."""
 
 
 class Shape(NamedTuple):
@@ -40,6 +43,8 @@ def draw(world: World, *, needs_dr: bool = False) -> Shape:
     nodes = [PeerPlan(name, DATA) for name in names]
     if world.odds(70) or needs_dr:
         nodes.append(PeerPlan("d", DR))
+    if world.seed in RECONFIGURATION_SEEDS:
+        nodes += [PeerPlan("e", DR), PeerPlan("r", REPLICA)]
     mode = world.rng.choice(("continue", "continue", "continue", "spare", "pause"))
     return Shape(
         plan=ClusterPlan(tuple(nodes), mode),

@@ -23,6 +23,8 @@ ASK_S = 1.5
 DOWN = "down"
 JOINING = "joining"
 STANDBY = "standby"
+NO_VOTE = "has no vote"
+"""In the alarm of a voter on probation, in every release."""
 
 
 TWO_MARKETS = (
@@ -98,6 +100,12 @@ class ClusterView(NamedTuple):
         return not self.errors and all(node.healthy for node in self.nodes)
 
     @property
+    def on_probation(self) -> list[str]:
+        """Voters with a new disk that may not vote yet."""
+        own = (answer.nodes[0] for answer in self.answers)
+        return [node.name for node in own if any(NO_VOTE in text for text in node.alarms)]
+
+    @property
     def lacking(self) -> list[str]:
         """Why the loss of a node would be felt now, in words; [] = work on the next one may begin.
 
@@ -110,6 +118,7 @@ class ClusterView(NamedTuple):
         leads = {answer.nodes[0].name: answer for answer in self.answers}.get(register.primary)
         if leads is None or not leads.nodes[0].may_serve:
             return [*found, f"{register.primary or 'nobody'} leads, and takes no orders"]
+        found += [f"{name} may not vote yet" for name in self.on_probation]
         if not register.healthy:
             found.append("the register has no majority")
         for node in leads.nodes[1:]:

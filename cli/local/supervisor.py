@@ -15,10 +15,14 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from pathlib import Path
 
-from cli.local.cluster_files import LocalNode
+from cli.local.cluster_files import LocalNode, read_nodes
 from cli.local.detached import environment
 from cli.local.local_exchange import POLL_S, Running, is_alive, running, stop
+from exchange.config.cluster_config import VOTER_KINDS
+from exchange.config.watched_files import WatchedFiles
+from exchange.errors import OperatorFault
 
 RESTART_S = 2.0
 STOP_S = 30.0
@@ -139,6 +143,27 @@ class Supervisor:
     ) -> None:
         self.watched = [Watched(node, serve) for node in nodes]
         self._tell = tell
+        self._serve = serve
+        self._files = WatchedFiles(*(node.config for node in nodes))
+
+    def follow(self, data: Path) -> bool:
+        """Pick up nodes that `exctl cluster` added or removed; whether the list changed."""
+        if not self._files.changed():
+            return False
+        try:
+            nodes = read_nodes(data)
+        except (OperatorFault, OSError) as error:
+            self._tell(f"keeping the known nodes: {error}")
+            return False
+        known = {one.node.name: one for one in self.watched}
+        before = [one.node for one in self.watched]
+        for node in nodes:
+            if node.name not in known:
+                known[node.name] = Watched(node, self._serve)
+                known[node.name].ended = 0  # taken over once it runs
+            known[node.name].node = node
+        self.watched = [one for one in known.values() if one.node in nodes or one.is_running()]
+        return before != [one.node for one in self.watched]
 
     def start(self) -> None:
         """Start every node that does not run."""
@@ -163,7 +188,7 @@ class Supervisor:
 
     def can_lead(self) -> bool:
         """Whether enough nodes are left for a primary: most voters, and one with the log."""
-        voters = [one for one in self.watched if one.node.kind != "dr"]
+        voters = [one for one in self.watched if one.node.kind in VOTER_KINDS]
         left = [one.node.kind for one in voters if not one.has_given_up]
         return 2 * len(left) > len(voters) and "data" in left
 

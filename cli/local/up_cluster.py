@@ -117,6 +117,8 @@ async def _watch(
     code = exit_codes.OK
     try:
         while not stopping.is_set():
+            if supervisor.follow(data) and _is_told(data):
+                write_endpoint(data, ",".join(one.node.api for one in supervisor.watched))
             supervisor.poll()
             failed = ready.done() and not ready.cancelled() and ready.exception() is not None
             hopeless = not ready.done() and not supervisor.can_lead()

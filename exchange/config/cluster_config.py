@@ -29,10 +29,12 @@ import msgspec
 from exchange.config.address import is_loopback, parse_address
 from exchange.errors import OperatorFault
 
-NodeKind = Literal["data", "dr", "arbiter"]
+NodeKind = Literal["data", "dr", "arbiter", "replica"]
 SingleCopy = Literal["spare", "continue", "pause"]
 
 NODE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,31}")
+NODES_MAX = 32
+VOTER_KINDS = ("data", "arbiter")
 DATA_NODES_MIN = 2
 VOTERS = 3
 """Of the register. What is known to be safe of pysyncobj was shown for three, not for five."""
@@ -44,21 +46,24 @@ HEARTBEATS_IN_SUSPICION = 3
 """A node that misses fewer is only late."""
 
 
-class ClusterNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ClusterNode(msgspec.Struct, omit_defaults=True, frozen=True, forbid_unknown_fields=True):
     """One node of the cluster.
 
     Attributes:
         name: as its certificate names it.
         kind: data = keeps the order log and may lead; dr = follows, leads only when an operator
-            promotes it; arbiter = votes in the register, keeps no log.
+            promotes it; arbiter = votes in the register, keeps no log;
+            replica = follows and serves reads, never leads.
         api: HOST:PORT of its public API, as clients reach it.
         peer: HOST:PORT where the other nodes reach it.
+        instance: raised when a new machine takes this name (`exctl cluster replace`).
     """
 
     name: str
     kind: NodeKind
     api: str
     peer: str
+    instance: Annotated[int, msgspec.Meta(ge=1)] = 1
 
 
 class ClusterTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -136,7 +141,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def voters(self) -> tuple[str, ...]:
         """Names of those who vote in the register."""
-        return tuple(node.name for node in self.nodes if node.kind != "dr")
+        return tuple(node.name for node in self.nodes if node.kind in VOTER_KINDS)
 
     @property
     def data_names(self) -> tuple[str, ...]:
@@ -179,6 +184,8 @@ def check_cluster(cluster: ClusterConfig, node_name: str, cluster_id: str) -> No
 
 def _check_names(cluster: ClusterConfig, node_name: str) -> None:
     names = [node.name for node in cluster.nodes]
+    if len(names) > NODES_MAX:
+        raise OperatorFault(f"cluster.nodes has {len(names)} nodes; the limit is {NODES_MAX}")
     for name in names:
         if not NODE_NAME.fullmatch(name):
             raise OperatorFault(f"cluster.nodes: name {name!r} must be 1 to 32 of a-z 0-9 -")
@@ -198,7 +205,7 @@ def _check_names(cluster: ClusterConfig, node_name: str) -> None:
         raise OperatorFault(
             f"cluster.nodes has {kinds.count('data')} data nodes and {kinds.count('arbiter')} "
             f"arbiters: the register has {VOTERS} voters, two data nodes and an arbiter or three "
-            "data nodes"
+            'data nodes. Further nodes have kind = "replica" or "dr"'
         )
 
 

@@ -209,7 +209,9 @@ def build_node(
     return ClusterNode(config, on_fault=on_fault)
 
 
-async def _serve(config: NodeConfig, on_started: Callable[[AnyNode], None] | None) -> None:
+async def _serve(
+    config: NodeConfig, on_started: Callable[[AnyNode], None] | None, source: Path | None
+) -> None:
     refuse_busy_port(*config.listen_address())
     node = build_node(config)
     stop = asyncio.Event()
@@ -226,24 +228,36 @@ async def _serve(config: NodeConfig, on_started: Callable[[AnyNode], None] | Non
     try:
         if on_started is not None:
             on_started(node)
-        await stop.wait()
+        async with asyncio.TaskGroup() as group:
+            following = None
+            if source is not None and not isinstance(node, Node):
+                following = group.create_task(node.members.follow(source), name="members")
+            await stop.wait()
+            if following is not None:
+                following.cancel()
     finally:
         await node.stop()
     log.info("node %s has stopped in good order", config.node_name)
 
 
-def serve(config: NodeConfig, on_started: Callable[[AnyNode], None] | None = None) -> int:
+def serve(
+    config: NodeConfig,
+    on_started: Callable[[AnyNode], None] | None = None,
+    *,
+    source: Path | None = None,
+) -> int:
     """Run a node until SIGINT or SIGTERM; the exit status of the process.
 
     Args:
         on_started: called once on the event loop thread when the node serves.
+        source: the configuration file; a cluster node follows changes of the node list in it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.set_threshold(*COLLECT_AFTER)
     keep_memory()
     raise_open_files()
     try:
-        uvloop.run(_serve(config, on_started))
+        uvloop.run(_serve(config, on_started, source))
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
         return EXIT_REFUSED

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable
 from typing import Final
 
 from replication.links.channel import Channel, ChannelClosed
@@ -17,6 +18,8 @@ from replication.links.port import LinkHandler, LinkState
 
 SUCCESSION_S: Final = 5.0
 """How long a new connection waits for the old one's handler to return."""
+
+RETIRED: Final = "the node was removed or replaced"
 
 PING_FRAME: Final = pack_frame(PING, b"")
 
@@ -71,7 +74,14 @@ class PeerLink:
             problem="" if channel is not None else self.problem,
         )
 
-    def carry(self, channel: Channel, boot: int, reader: FrameReader, welcome: bytes) -> None:
+    def carry(
+        self,
+        channel: Channel,
+        boot: int,
+        reader: FrameReader,
+        welcome: bytes,
+        is_member: Callable[[], bool],
+    ) -> None:
         """Take the place of the old connection, send `welcome`, and read until the end.
 
         `reader` holds what came with the greeting. Returns after `on_down`. Raises Busy when the
@@ -95,6 +105,9 @@ class PeerLink:
             if welcome and not channel.send(welcome):
                 raise ChannelClosed(channel.closed or "closed during the greeting")
             self._channel = channel
+            # After the line above: a concurrent removal is seen here, or closes the channel.
+            if not is_member():
+                raise ChannelClosed(RETIRED)
             is_up = True
             handler.on_up(self.peer, generation)
             self._read(channel, reader, handler, generation)

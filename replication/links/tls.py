@@ -26,7 +26,7 @@ import socket
 import threading
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from replication.links.channel import Channel, ChannelClosed
@@ -47,7 +47,7 @@ from replication.links.frames import (
     unpack_welcome,
 )
 from replication.links.identity import LinkIdentity
-from replication.links.peer import Busy, PeerLink
+from replication.links.peer import RETIRED, Busy, PeerLink
 from replication.links.port import (
     FRAME_BYTES_MAX,
     QUEUE_BYTES_MAX,
@@ -84,6 +84,7 @@ class LinkSettings:
         silence_s: a connection that is, is closed (half-open, or a stopped process).
         retry_s: pause between two attempts to connect.
         greeting_s: how long handshake and greeting may take.
+        instances: by node name; raised when a machine is replaced, 1 if absent.
     """
 
     node: str
@@ -98,6 +99,17 @@ class LinkSettings:
     silence_s: float = 1.0
     retry_s: float = 0.2
     greeting_s: float = 2.0
+    instances: Mapping[str, int] = field(default_factory=dict)
+
+    def pair_hash(self, peer: str) -> int:
+        """What both ends of a link must agree on: the cluster, and which instance each is."""
+        pair = [self.instances.get(name, 1) for name in sorted((self.node, peer))]
+        suffix = "" if pair == [1, 1] else "\0{}\0{}".format(*pair)
+        return cluster_hash(self.cluster_id + suffix)
+
+    def admits(self, peer: str, pair_hash: int) -> bool:
+        """Whether a peer that greeted with this hash belongs to the cluster."""
+        return peer in self.peers and self.pair_hash(peer) == pair_hash
 
 
 class TlsLinks:
@@ -109,18 +121,37 @@ class TlsLinks:
         self.purpose = purpose
         self._endpoint = endpoint
         self._settings = settings
-        self._peers = {
-            peer: PeerLink(
-                peer,
-                "{}:{}".format(*settings.peers[peer]) if settings.node < peer else "",
-                settings.frame_bytes_max,
-                silence_ns=int(settings.silence_s * 1e9),
-                dials=settings.node < peer,
-            )
-            for peer in peers
-        }
+        # Never shrinks: link generations must keep rising if a removed peer is added again.
+        self._peers: dict[str, PeerLink] = {}
+        self._handler: LinkHandler | None = None
         self._stopping = threading.Event()
         self._threads: list[threading.Thread] = []
+        self.add(peers)
+
+    def add(self, peers: Iterable[str]) -> None:
+        """Link with these peers too; the endpoint must know their addresses."""
+        settings = self._settings
+        for peer in peers:
+            if peer not in self._peers:
+                link = PeerLink(
+                    peer,
+                    "{}:{}".format(*settings.peers[peer]) if settings.node < peer else "",
+                    settings.frame_bytes_max,
+                    silence_ns=int(settings.silence_s * 1e9),
+                    dials=settings.node < peer,
+                )
+                self._peers = {**self._peers, peer: link}  # other threads iterate over it
+                if self._handler is not None:
+                    self._start(link)
+
+    def reconfigure(self, settings: LinkSettings) -> None:
+        """Use new addresses, and disconnect peers that were removed or replaced."""
+        old, self._settings = self._settings, settings
+        for peer, link in self._peers.items():
+            if not settings.admits(peer, old.pair_hash(peer)):
+                link.close(RETIRED)
+            if link.dials and peer in settings.peers:
+                link.endpoint = "{}:{}".format(*settings.peers[peer])
 
     def send(self, peer: str, frame: bytes) -> bool:
         """As `Links.send`."""
@@ -128,18 +159,9 @@ class TlsLinks:
 
     def start(self, handler: LinkHandler) -> None:
         """As `Links.start`."""
+        self._handler = handler
         for link in self._peers.values():
-            link.handler = handler
-        for link in self._peers.values():
-            if link.dials:
-                thread = threading.Thread(
-                    target=self._dial_on,
-                    args=(link,),
-                    name=f"link-{self.purpose}-{link.peer}",
-                    daemon=True,
-                )
-                self._threads.append(thread)
-                thread.start()
+            self._start(link)
 
     def stop(self) -> None:
         """As `Links.stop`."""
@@ -166,7 +188,13 @@ class TlsLinks:
             raise Refused(f"no links for {self.purpose!r} with {hello.node!r} here")
         welcome = pack_greeting(WELCOME, Welcome(self._settings.node, self._settings.boot))
         try:
-            link.carry(channel, hello.boot, reader, welcome)
+            link.carry(
+                channel,
+                hello.boot,
+                reader,
+                welcome,
+                lambda: self._settings.admits(hello.node, hello.cluster),
+            )
         except Busy as busy:
             raise Refused(str(busy)) from busy
 
@@ -176,6 +204,14 @@ class TlsLinks:
             if stood_still:
                 link.forgive(now_ns)
             link.watch(now_ns, int(self._settings.ping_s * 1e9))
+
+    def _start(self, link: PeerLink) -> None:
+        link.handler = self._handler
+        if link.dials:
+            name = f"link-{self.purpose}-{link.peer}"
+            thread = threading.Thread(target=self._dial_on, args=(link,), name=name, daemon=True)
+            self._threads.append(thread)
+            thread.start()
 
     def _dial_on(self, link: PeerLink) -> None:
         while not self._stopping.is_set():
@@ -189,7 +225,9 @@ class TlsLinks:
 
     def _dial(self, link: PeerLink) -> None:
         settings = self._settings
-        address = settings.peers[link.peer]
+        address = settings.peers.get(link.peer)
+        if address is None:
+            raise Refused(RETIRED)
         sock = socket.create_connection(address, timeout=settings.greeting_s)
         channel = self._endpoint.channel(sock, server_side=False)
         try:
@@ -199,7 +237,7 @@ class TlsLinks:
                 raise Refused(_other_name(link.peer, names))
             hello = Hello(
                 protocol=LINK_PROTOCOL,
-                cluster=cluster_hash(settings.cluster_id),
+                cluster=settings.pair_hash(link.peer),
                 node=settings.node,
                 peer=link.peer,
                 purpose=self.purpose,
@@ -211,7 +249,9 @@ class TlsLinks:
             channel.start_writer(f"link-{self.purpose}-{link.peer}-writer")
             if self._stopping.is_set():
                 return
-            link.carry(channel, boot, reader, b"")
+            link.carry(
+                channel, boot, reader, b"", lambda: self._settings.admits(link.peer, hello.cluster)
+            )
         finally:
             channel.close("given up")
             channel.release()
@@ -250,6 +290,20 @@ class TlsEndpoint:
         made = TlsLinks(self, purpose, chosen, self._settings)
         self._links[purpose] = made
         return made
+
+    def set_peers(self, peers: Mapping[str, Address], instances: Mapping[str, int]) -> None:
+        """Replace the list of nodes that may link here; other links stay up."""
+        settings = replace(self._settings, peers=peers, instances=instances)
+        if settings.identity is None:
+            _check_loopback(settings)
+        self._settings = settings
+        for links in self._links.values():
+            links.reconfigure(settings)
+
+    def linked(self) -> set[str]:
+        """The peers that are connected for any purpose."""
+        states = (links.peers().items() for links in self._links.values())
+        return {peer for one in states for peer, state in one if state.connected}
 
     def start(self) -> None:
         """Begin to accept; connections are refused until their purpose is started too."""
@@ -330,8 +384,12 @@ class TlsEndpoint:
         settings = self._settings
         if hello.protocol != LINK_PROTOCOL:
             raise Refused(f"link protocol {hello.protocol}, {settings.node!r} has {LINK_PROTOCOL}")
-        if hello.cluster != cluster_hash(settings.cluster_id):
-            raise Refused(f"{settings.node!r} belongs to cluster {settings.cluster_id!r}")
+        if hello.cluster != settings.pair_hash(hello.node):
+            own, other = (settings.instances.get(name, 1) for name in (settings.node, hello.node))
+            raise Refused(
+                f"{settings.node!r} belongs to cluster {settings.cluster_id!r} as instance {own}, "
+                f"and expects instance {other} of {hello.node!r}"
+            )
         if hello.peer != settings.node:
             raise Refused(f"this is {settings.node!r}, not {hello.peer!r}: see its peer address")
         if hello.node not in settings.peers:

@@ -157,6 +157,15 @@ class Replica:
         self._state.now_ns = max(now_ns, self._state.now_ns)
         return loss_bound(self._state, self._roles.follower)
 
+    def on_plan(self, now_ns: int, plan: ClusterPlan) -> list[Effect]:
+        """The node list changed, as `reconfiguration.why_not_changed` allows."""
+        state = self._at(now_ns)
+        retired = tuple(f"_{node.name}" for node in state.plan.nodes if node not in plan.nodes)
+        state.plan = plan
+        for name in [name for name in state.alarms if name.endswith(retired)]:
+            state.alarm(name, "")
+        return self._effects()
+
     def on_link_up(self, now_ns: int, peer: str, link: int) -> list[Effect]:
         """A link to `peer` is up; an older one to the same peer is gone.
 

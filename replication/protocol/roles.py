@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from replication.identity import DR, PROMOTED
+from replication.identity import DR, PROMOTED, REPLICA
 from replication.log_view import FENCED, JOINING, PRIMARY, STANDBY, STOPPED
 from replication.protocol import messages as m
 from replication.protocol.digest_watch import DigestWatch
@@ -86,8 +86,8 @@ class Roles:
             return Role(PRIMARY, self.primary.leadership_epoch, state.me.name)
         if state.me.name in state.register.fenced:
             return Role(FENCED, state.epoch, state.primary)
-        if state.me.kind == DR:
-            return Role(DR, state.epoch, state.primary)
+        if state.me.kind in {DR, REPLICA}:
+            return Role(state.me.kind, state.epoch, state.primary)
         return Role(STANDBY if state.is_in_sync else JOINING, state.epoch, state.primary)
 
     def flushed(self) -> None:

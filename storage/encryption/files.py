@@ -58,9 +58,10 @@ def decrypted(path: Path, cipher: Cipher | None) -> Iterator[bytes]:
             raise _corrupt(path, "its encryption header is missing or cut short")
         cipher.unlock(header[len(_MAGIC) : -_ID_BYTES], path)
         for number in itertools.count():
-            record = file.read(min(int.from_bytes(file.read(4)), 2 * FRAME_BYTES))
+            size = int.from_bytes(file.read(4))
+            record = file.read(min(size, 2 * FRAME_BYTES))
             frame = cipher.decrypt(record, header + number.to_bytes(8))
-            if frame is None or (not frame and file.read(1)):
+            if frame is None or len(record) != size or (not frame and file.read(1)):
                 raise _corrupt(path, f"encrypted frame {number} fails authentication")
             if not frame:
                 return

@@ -67,7 +67,7 @@ def serve_command(config_path: Path) -> None:
         write_endpoint(data, node.endpoint)
         click.echo(f"serving {node.endpoint}")
 
-    code = serve(config, on_started)
+    code = serve(config, on_started, source=config_path)
     if served:
         forget_endpoint(data)
     sys.exit(code)

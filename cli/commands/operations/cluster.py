@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.commands.operations import cluster_members
 from cli.commands.operations.status import ask_nodes, register_cells, show, wide_option
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
@@ -34,6 +35,9 @@ WAIT_POLL_S = 0.5
 MODES = ("spare", "continue", "pause")
 
 cluster = noun("cluster", "Manage leadership and fencing.")
+cluster.add_command(cluster_members.add)
+cluster.add_command(cluster_members.remove)
+cluster.add_command(cluster_members.replace)
 
 
 @cluster.command("status", cls=Verb)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
+import click
+
 from cli.commands.operations.status import ask_nodes, register_cells
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
@@ -18,10 +20,13 @@ if TYPE_CHECKING:
 
 dr = noun("dr", "Inspect, test and promote the DR node.")
 
+node_option = click.option("--node", default="", help="Which DR node, if there are several.")
+
 
 @dr.command("status", cls=Verb)
+@node_option
 @with_app
-def status(app: App) -> None:
+def status(app: App, node: str) -> None:
     """Show the DR node's lag and what promoting it now would lose.
 
     If the DR node does not answer, the other nodes' view of it is shown.
@@ -30,13 +35,14 @@ def status(app: App) -> None:
     Example:
       exctl dr status
     """
-    told = _dr_status(app, ask_nodes(app))
+    told = _dr_status(app, ask_nodes(app), node)
     app.output.record(told, _cells(told))
 
 
 @dr.command("test", cls=Verb)
+@node_option
 @with_app
-def test(app: App) -> None:
+def test(app: App, node: str) -> None:
     """Check that the DR node is ready to take over, without changing anything.
 
     Exits with 5 if it is not ready. The last check is informational: promotion is refused while the
@@ -47,7 +53,7 @@ def test(app: App) -> None:
       exctl dr test
     """
     view = ask_nodes(app)
-    endpoint = _dr_endpoint(view)
+    endpoint = _dr_endpoint(view, node)
 
     async def ask() -> TestDrResponse:
         async with app.connection.client(endpoint=endpoint, serving_only=False) as client:
@@ -66,10 +72,11 @@ def test(app: App) -> None:
 
 
 @dr.command("promote", cls=Verb)
+@node_option
 @reason_option
 @yes_option
 @with_app
-def promote(app: App, reason: str, yes: bool) -> None:
+def promote(app: App, node: str, reason: str, yes: bool) -> None:
     """Promote the DR node to primary of a new generation after the main site is lost.
 
     Orders that did not reach the DR node are lost; the maximum loss is shown first. Old nodes stop
@@ -83,14 +90,14 @@ def promote(app: App, reason: str, yes: bool) -> None:
     from cli.inspection.cluster_view import TWO_MARKETS
 
     view = ask_nodes(app)
-    endpoint = _dr_endpoint(view)
+    endpoint = _dr_endpoint(view, node)
     if endpoint in view.errors:
         tell(view.errors[endpoint])
         sys.exit(code_of(view.errors[endpoint]))
     if why_not := _who_trades(view, endpoint):
         warn(f"PRIMARY_IS_ALIVE: {why_not}")
         sys.exit(exit_codes.REFUSED)
-    told = _dr_status(app, view)
+    told = _dr_status(app, view, node)
     warn(f"{told.node} holds the log up to entry {told.durable_seq}")
     if silent := sorted(view.errors):
         warn(f"no answer from {', '.join(silent)}: if they run and are only cut off, {TWO_MARKETS}")
@@ -117,16 +124,23 @@ def _who_trades(view: ClusterView, dr_endpoint: str) -> str:
     )
 
 
-def _dr_endpoint(view: ClusterView) -> str:
-    for node in view.nodes:
-        if node.kind == "dr":
-            return node.endpoint
+def _dr_endpoint(view: ClusterView, name: str) -> str:
+    sites = {node.name: node.endpoint for node in view.nodes if node.kind == "dr"}
+    if name in sites:
+        return sites[name]
+    if sites and name:
+        raise click.UsageError(f"{name!r} is not a DR node; choose from {', '.join(sites)}")
+    if sites:
+        first = next(iter(sites))
+        if len(sites) > 1:
+            warn(f"using {first}; choose among {', '.join(sites)} with --node")
+        return sites[first]
     warn("NOT_A_CLUSTER: no node reports a dr node; name its endpoint with --endpoints")
     sys.exit(exit_codes.REFUSED)
 
 
-def _dr_status(app: App, view: ClusterView) -> GetDrStatusResponse:
-    endpoint = _dr_endpoint(view)
+def _dr_status(app: App, view: ClusterView, node: str) -> GetDrStatusResponse:
+    endpoint = _dr_endpoint(view, node)
     silent = endpoint in view.errors
 
     async def ask() -> GetDrStatusResponse:
@@ -136,7 +150,11 @@ def _dr_status(app: App, view: ClusterView) -> GetDrStatusResponse:
 
     if silent:
         warn(f"the dr node does not answer at {endpoint}; this is what the others know")
-    return app.drive(ask)
+    answer = app.drive(ask)
+    if silent and answer.endpoint != endpoint:
+        warn(f"the others report only on {answer.node}; `exctl status` shows the lag of every site")
+        sys.exit(exit_codes.UNREACHABLE)
+    return answer
 
 
 def _cells(told: GetDrStatusResponse) -> dict[str, object]:

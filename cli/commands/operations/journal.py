@@ -14,7 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
-from cli.inspection.offline import data_option, journal_of, told
+from cli.inspection.offline import data_option, journal_of, storage_errors, told
 from exchange.files.safe_text import key_values
 
 if TYPE_CHECKING:
@@ -228,15 +228,11 @@ def _give_back(opened: DataDirectory) -> None:
 
 def _entries_of(files: Sequence[Path], start: int, stop: int) -> Iterator[tuple[int, bytes]]:
     """Entries of single files, in the order in which they were named."""
-    from storage.errors import CorruptionError
     from storage.segment import read_segment
 
     for file in files:
-        try:
+        with storage_errors():
             entries = read_segment(file).entries
-        except CorruptionError as error:
-            warn(f"damaged: {error}")
-            sys.exit(exit_codes.UNHEALTHY)
         yield from ((index, raw) for index, raw in entries if start <= index < stop)
 
 

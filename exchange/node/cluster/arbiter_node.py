@@ -20,6 +20,7 @@ from exchange.model.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
+from exchange.node.cluster.members import Members
 from exchange.node.cluster.status import resident_bytes
 from exchange.node.market.alarms import Alarms
 from exchange.node.market.telemetry import MetricsServer, VoterCollector
@@ -83,6 +84,7 @@ class ArbiterNode:
                 self.config, self._endpoint, self._path, self._on_register_halt
             )
             self._register = register
+            self.members = Members(self.config, self._endpoint, register.read, self._alarms.set)
             core = ArbiterCore(
                 self.config.cluster_id, self.config.node_name, self._rows, self._on_fault
             )

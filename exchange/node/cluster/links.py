@@ -9,6 +9,8 @@ from exchange.config.address import parse_address
 from exchange.config.cluster_config import REGISTER_FILE, ClusterConfig
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
+from exchange.node.data.voter_instances import record_instances
+from replication.identity import ClusterPlan, PeerPlan
 from replication.links.identity import LinkIdentity
 from replication.links.port import Links
 from replication.links.tls import LinkSettings, TlsEndpoint
@@ -26,6 +28,25 @@ def cluster_of(config: NodeConfig) -> ClusterConfig:
     return config.cluster
 
 
+def plan_of(cluster: ClusterConfig) -> ClusterPlan:
+    """The nodes as the replication protocol sees them."""
+    nodes = tuple(PeerPlan(node.name, node.kind, node.instance) for node in cluster.nodes)
+    return ClusterPlan(nodes, cluster.on_single_copy, cluster.given_up)
+
+
+def peer_addresses(cluster: ClusterConfig, name: str) -> dict[str, tuple[str, int]]:
+    """Where the named node reaches each other one."""
+    return {
+        node.name: parse_address(f"cluster.nodes {node.name}.peer", node.peer)
+        for node in cluster.peers_of(name)
+    }
+
+
+def instances_of(cluster: ClusterConfig) -> dict[str, int]:
+    """The instance of each node."""
+    return {node.name: node.instance for node in cluster.nodes}
+
+
 def link_settings(config: NodeConfig, identity: LinkIdentity) -> LinkSettings:
     """Who this node is to its peers and where they are. Raises OperatorFault."""
     cluster, name = cluster_of(config), config.node_name
@@ -33,10 +54,8 @@ def link_settings(config: NodeConfig, identity: LinkIdentity) -> LinkSettings:
         node=name,
         cluster_id=config.cluster_id,
         listen=cluster.listen_for_peers(name),
-        peers={
-            node.name: parse_address(f"cluster.nodes {node.name}.peer", node.peer)
-            for node in cluster.peers_of(name)
-        },
+        peers=peer_addresses(cluster, name),
+        instances=instances_of(cluster),
         identity=identity,
     )
 
@@ -49,6 +68,7 @@ def raft_register(
     Raises RegisterError, OSError.
     """
     cluster, name = cluster_of(config), config.node_name
+    record_instances(directory, cluster, name)
     arbiters = [node.name for node in cluster.nodes if node.kind == "arbiter"]
     others = [voter for voter in cluster.voters if voter != name]
     links = endpoint.links(REGISTER_PURPOSE, others)

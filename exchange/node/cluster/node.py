@@ -27,7 +27,8 @@ from exchange.model.codec import decode_entry_head
 from exchange.model.engine_version import ENGINE_VERSION
 from exchange.model.rules_version import NEWEST_RULES
 from exchange.node.cluster.link_certificates import LinkCertificates
-from exchange.node.cluster.links import link_settings, raft_register
+from exchange.node.cluster.links import link_settings, plan_of, raft_register
+from exchange.node.cluster.members import Members
 from exchange.node.cluster.membership_recorder import MembershipRecorder
 from exchange.node.cluster.operator_actions import ClusterSteering
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
@@ -42,7 +43,7 @@ from exchange.node.process.fail_stop import fail_stop
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
 from replication.hooks import Hooks, ReplicationHalt
-from replication.identity import DATA, ClusterPlan, Identity, PeerPlan, with_newest_rules
+from replication.identity import DATA, Identity, with_newest_rules
 from replication.links.port import LinkError, Links
 from replication.links.tls import TlsEndpoint
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
@@ -153,14 +154,21 @@ class ClusterNode:
             self._replicator = replicator = self._make_replicator(data, facts, register)
             self.steering = ClusterSteering(self.config, replicator, lambda: self.core)
             links = [one for one in (self._register_links, self._endpoint_links) if one]
-            status = ClusterStatus(self._cluster, replicator, links)
+            self._status = status = ClusterStatus(self._cluster, replicator, links)
+            self.members = Members(
+                self.config,
+                self._endpoint,
+                lambda: replicator.status().register,
+                self._show_alarm,
+                self._members_changed,
+            )
             self._host = MarketHost(
                 self.config,
                 data,
                 replicator,
                 Surroundings(
                     cluster=self.steering,
-                    endpoint_of=self._cluster.api_of,
+                    endpoint_of=self._api_of,
                     describe=status.rows,
                     snapshot_stored=replicator.snapshot_stored,
                     on_fault=self._on_fault,
@@ -207,6 +215,18 @@ class ClusterNode:
             self._show_alarm("certificates", certificates.alarm(time.time()))
             await asyncio.sleep(CERTIFICATES_CHECK_S)
 
+    def _members_changed(self, cluster: ClusterConfig) -> None:
+        self._cluster = self.steering.cluster = self._status.cluster = cluster
+        self.replicator.set_plan(plan_of(cluster))
+        self._endpoint_links.add(self._log_peers())
+
+    def _log_peers(self) -> list[str]:
+        peers = self._cluster.peers_of(self.config.node_name)
+        return [node.name for node in peers if node.kind != "arbiter"]
+
+    def _api_of(self, name: str) -> str:
+        return self._cluster.api_of(name)
+
     def _make_register(self, data: DataDirectory, facts: NodeFacts) -> ConsensusRegister:
         name = self.config.node_name
         if facts.is_promoted:
@@ -233,11 +253,7 @@ class ClusterNode:
             engine_version=ENGINE_VERSION,
             began_generation=facts.began_generation,
         )
-        plan = ClusterPlan(
-            tuple(PeerPlan(node.name, node.kind) for node in cluster.nodes),
-            cluster.on_single_copy,
-            cluster.given_up,
-        )
+        plan = plan_of(cluster)
         promised = max(facts.promised, _last_epoch(data))
         stored = StoredFacts(promised, known_committed(data))
         replica = Replica(
@@ -249,8 +265,7 @@ class ClusterNode:
             timing=_timing(cluster),
             snapshot_gap=SNAPSHOT_GAP_ENTRIES,
         )
-        keepers = [node.name for node in cluster.peers_of(name) if node.kind != "arbiter"]
-        self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, keepers)
+        self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
         return Replicator(
             replica,
             data.journal,

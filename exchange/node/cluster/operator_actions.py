@@ -38,7 +38,7 @@ class ClusterSteering:
         self, config: NodeConfig, replicator: Replicator, core: Callable[[], MarketCore]
     ) -> None:
         self._config = config
-        self._cluster = cluster_of(config)
+        self.cluster = cluster_of(config)
         self._replicator = replicator
         self._core = core
 
@@ -66,7 +66,7 @@ class ClusterSteering:
         view = self.register()
         own = self._config.node_name
         if not node:
-            others = [name for name in self._cluster.data_names if name != own]
+            others = [name for name in self.cluster.data_names if name != own]
             node = next((name for name in others if name in view.in_sync), "")
             if not node:
                 raise ClientFault("NODE_NOT_IN_SYNC", "no other data node is in sync", field="node")
@@ -106,7 +106,7 @@ class ClusterSteering:
         """Acknowledge with one copy."""
         view = self._replicator.view
         if view.role != PRIMARY:
-            raise NotLeader(view.primary, self._cluster.api_of(view.primary), view.epoch)
+            raise NotLeader(view.primary, self.cluster.api_of(view.primary), view.epoch)
         if "COPIES" not in self._replicator.status().alarms:
             raise ClientFault("NOT_PAUSED", "nothing waits for another copy")
         return await self._asked(self._replicator.ask("degrade", "", reason))
@@ -120,7 +120,8 @@ class ClusterSteering:
         """How far the DR node is, as far as this node knows."""
         own = self._config.node_name
         status = self._replicator.status()
-        node = next((one for one in self._cluster.nodes if one.kind == "dr"), None)
+        sites = (one for one in self.cluster.nodes if one.kind == "dr")
+        node = min(sites, key=lambda one: one.name != own, default=None)
         if node is None:
             raise ClientFault("UNKNOWN_NODE", "this cluster has no dr node")
         generation = status.register.generation
@@ -166,14 +167,14 @@ class ClusterSteering:
     async def test_promotion(self) -> DrCheck:
         """Whether `promote_dr` would be carried out now."""
         why_not = "ask the dr node itself: this is another one"
-        if self._cluster.kind == "dr":
+        if self.cluster.kind == "dr":
             why_not = self._replicator.why_not_promoted()
         found = why_not or "the primary is silent, or was not heard since this node started"
         return DrCheck("promotable now", not why_not, found)
 
     async def promote_dr(self, accepted_log_index: int, reason: str) -> tuple[RegisterView, int]:
         """Begin a new generation on this DR node."""
-        if self._cluster.kind != "dr":
+        if self.cluster.kind != "dr":
             raise ClientFault("NOT_A_DR_NODE", "ask the dr node itself: it is promoted, not others")
         status = self._replicator.status()
         if status.durable_index < accepted_log_index:
@@ -193,9 +194,9 @@ class ClusterSteering:
             self._core().leadership.refuse_commands()
 
     def _must_be_data(self, node: str) -> None:
-        if not self._cluster.api_of(node):
+        if not self.cluster.api_of(node):
             raise ClientFault("UNKNOWN_NODE", f"no node is named {node!r}", field="node")
-        if node not in self._cluster.data_names:
+        if node not in self.cluster.data_names:
             raise ClientFault("NOT_A_DATA_NODE", f"{node} keeps no copy that leads", field="node")
 
     async def _asked(self, answer: Future[tuple[bool, str]]) -> RegisterView:

@@ -33,7 +33,7 @@ class ClusterStatus:
     def __init__(
         self, cluster: ClusterConfig, replicator: Replicator, links: Sequence[Links]
     ) -> None:
-        self._cluster = cluster
+        self.cluster = cluster
         self._replicator = replicator
         self._links = links
 
@@ -42,8 +42,8 @@ class ClusterStatus:
         status = self._replicator.status()
         register = status.register
         first = own._replace(
-            endpoint=self._cluster.api_of(own.name),
-            kind=self._cluster.kind,
+            endpoint=self.cluster.api_of(own.name),
+            kind=self.cluster.kind,
             in_sync=own.name in register.in_sync,
             generation=register.generation,
             memory_bytes=resident_bytes(),
@@ -56,7 +56,7 @@ class ClusterStatus:
                 queued[name] += state.queued_bytes
         peers = {peer.name: peer for peer in status.peers}
         rows = [first._replace(queued_bytes=queued.total())]
-        for node in self._cluster.peers_of(own.name):
+        for node in self.cluster.peers_of(own.name):
             peer = peers[node.name]
             link = linked.get(node.name)
             problem = "" if link is None or link.connected else link.problem or "not connected"

@@ -1,0 +1,18 @@
+"""Nodes are added, removed and replaced while the simulator injects its other faults."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from chaos.sim.run import run
+from chaos.sim.shape import RECONFIGURATION_SEEDS
+from tests.in_ci import often
+
+
+def test_no_change_of_members_breaks_an_invariant():
+    faults = Counter()
+    for seed in RECONFIGURATION_SEEDS[: often(6, in_ci=12)]:
+        outcome = run(seed)
+        assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
+        faults += outcome.faults
+    assert min(faults[name] for name in ("node added", "node removed", "voter replaced")) >= 3
