@@ -2,7 +2,7 @@
 
     offset  size  field
     0       4     id of the data key
-    4       16    salt; the message key is HMAC-SHA256(data key, salt)
+    4       16    salt; the message key is HMAC-SHA256(data key, id and salt)
     20      4     counter; bytes 12 to 24 are the nonce
     24      n+16  ciphertext and tag
 
@@ -97,4 +97,4 @@ class Cipher:
         return writer
 
     def _derive(self, prefix: bytes) -> AESGCM:
-        return AESGCM(hmac.digest(self._keys[prefix[:ID_BYTES]], prefix[ID_BYTES:], "sha256"))
+        return AESGCM(hmac.digest(self._keys[prefix[:ID_BYTES]], prefix, "sha256"))

@@ -22,6 +22,7 @@ from tests.bench.codec_bench import bench_codec
 from tests.bench.core_bench import bench_core, bench_risk
 from tests.bench.disk_bench import bench_disk
 from tests.bench.echo_bench import bench_echo
+from tests.bench.encryption_bench import bench_encryption
 from tests.bench.feed_bench import bench_feed
 from tests.bench.figures import Report
 from tests.bench.flow_bench import bench_flow
@@ -55,6 +56,7 @@ SECTIONS: dict[str, Bench] = {
     "snapshot": lambda report, where, quick: bench_snapshot(report, where, quick=quick),
     "feed": lambda report, where, quick: bench_feed(report, where, quick=quick),
     "strangers": lambda report, where, quick: bench_strangers(report, where, quick=quick),
+    "encryption": lambda report, where, quick: bench_encryption(report, where, quick=quick),
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }
 

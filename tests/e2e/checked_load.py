@@ -1,0 +1,66 @@
+"""Two traders whose every answer is later held against a node's log."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+from contextlib import asynccontextmanager
+
+from chaos.checks.checker import Checker
+from chaos.checks.history import History
+from chaos.checks.journal_reader import entries
+from chaos.clients.load import Trader, open_market
+from exchange.client import AsyncClient
+from tests.tidy_source import ROOT
+
+
+async def eventually(condition):
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - polls other threads and processes
+            await asyncio.sleep(0.02)
+
+
+async def exctl(*arguments):
+    """Run exctl in its own process: LMDB opens a directory once in each."""
+    command = [sys.executable, "-m", "cli.exctl", "-o", "json", *map(str, arguments)]
+    done = await asyncio.to_thread(
+        subprocess.run, command, cwd=ROOT, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+@asynccontextmanager
+async def load(endpoints, members=("trader-a", "trader-b")):
+    history = History()
+    async with AsyncClient(endpoints, operator="test", timeout=60) as operator:
+        await open_market(operator, members)
+    traders = [
+        Trader(endpoints, name, history, seed=seed, commands_per_s=100)
+        for seed, name in enumerate(members)
+    ]
+    async with asyncio.TaskGroup() as group:
+        for trader in traders:
+            group.create_task(trader.run_session())
+        await progress(history)
+        yield history
+        for trader in traders:
+            trader.stop()
+
+
+async def progress(history):
+    wanted = history.acknowledged_count + 100
+    await eventually(lambda: history.acknowledged_count >= wanted)
+
+
+def check(data, digest, acknowledged):
+    """Replay a stopped node's log from entry 1 with the history checker."""
+    checker = Checker()
+    checker.replay(entries(data, 1, digest.log_index))
+    checker.check_digest(digest.log_index, digest.state_digest.hex(), digest.events_digest.hex())
+    checker.check_acknowledged(acknowledged)
+    checker.compare_positions()
+    assert acknowledged
+    assert checker.violations == []

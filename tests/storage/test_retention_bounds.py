@@ -1,0 +1,39 @@
+"""Retention waits for registered consumers up to a bound, and the local archive has one too."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.config.node_config import RetentionConfig
+from exchange.node.data.retention import held_for_consumers
+from storage.archive import archive_log, archived, expire
+from storage.data_directory import DataDirectory
+
+
+@pytest.mark.parametrize(
+    ("stored", "bound", "kept", "alarm"),
+    [
+        (59, 1000, 40, ""),
+        (20, 1000, 21, ""),
+        (45, 20, 40, "14 events behind"),
+        (20, 19, 21, "39 events behind"),
+        (20, 18, 40, "no longer kept"),
+    ],
+)
+def test_a_consumer_holds_the_log_up_to_the_bound(damaged, stored, bound, kept, alarm):
+    limits = RetentionConfig(bytes=1, consumer_events=bound)
+    with DataDirectory.open(damaged, create=False) as data:
+        held, text = held_for_consumers(data, limits, 40, {"history": stored, "web": 59})
+    assert (held, bool(text)) == (kept, bool(alarm))
+    assert alarm in text
+
+
+def test_the_oldest_archive_files_expire_first(damaged):
+    with DataDirectory.open(damaged, create=False) as data:
+        for before in (20, 30, 40):
+            list(archive_log(data, before))
+    newest = archived(data.archive_path)[1:]
+    expire(data.archive_path, sum(path.stat().st_size for *_, path in newest), 40)
+    assert archived(data.archive_path) == newest
+    expire(data.archive_path, 1, 35)
+    assert archived(data.archive_path) == newest[1:]
