@@ -193,6 +193,11 @@ class DataDirectory:
             if not env.has_readers():
                 give_back(env.path)
 
+    def clear_dead_readers(self) -> None:
+        """Free the slots of readers that died, which would keep pages from being reused."""
+        for env in self._envs:
+            env.raw.reader_check()
+
     def free_bytes(self) -> int:
         """Return the bytes that may still be written: on the disk, and below the files' bounds.
 

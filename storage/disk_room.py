@@ -10,6 +10,8 @@ import os
 from pathlib import Path
 from typing import Final
 
+from storage.platform import allocate
+
 BALLAST_FILE: Final = "ballast"
 BALLAST_BYTES: Final = 32 << 20
 """Enough to archive a segment of the log, which then gives more back than it takes."""
@@ -34,9 +36,9 @@ def take_in_ballast(directory: Path, reserve: int) -> None:
 
     Nothing is done where the system reserves no blocks (macOS). Raises OSError.
     """
-    if not hasattr(os, "posix_fallocate") or free_bytes(directory) < reserve + 2 * BALLAST_BYTES:
+    if free_bytes(directory) < reserve + 2 * BALLAST_BYTES:
         return
     with (directory / BALLAST_FILE).open("ab") as file:
         held = os.fstat(file.fileno()).st_blocks * _BLOCK_BYTES  # a copy may have the length alone
         if held < BALLAST_BYTES:
-            os.posix_fallocate(file.fileno(), 0, BALLAST_BYTES)
+            allocate(file.fileno(), BALLAST_BYTES)

@@ -9,6 +9,8 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
+from storage.platform import flush_all
+
 
 def write_durably(path: Path, content: bytes | Iterable[bytes]) -> None:
     """Replace `path` by `content`; after return the new content survives power loss.
@@ -20,7 +22,7 @@ def write_durably(path: Path, content: bytes | Iterable[bytes]) -> None:
     with partial.open("wb") as file:
         file.writelines([content] if isinstance(content, bytes) else content)
         file.flush()
-        os.fsync(file.fileno())
+        flush_all(file.fileno())
     partial.rename(path)
     fsync_directory(path.parent)
 
@@ -29,6 +31,6 @@ def fsync_directory(path: Path) -> None:
     """Flush a directory, so that names created or renamed in it survive. Raises OSError."""
     fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(fd)
+        flush_all(fd)
     finally:
         os.close(fd)

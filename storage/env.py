@@ -21,13 +21,14 @@ Options, and why
     readahead=True     replay and catch-up read in order
     meminit=True       no old heap contents in unused parts of pages
     max_readers=126    LMDB's default; threads of one node and a few offline readers
-    max_spare_txns=4   read transactions kept for reuse
+    max_spare_txns=1   a read transaction is kept for reuse; py-lmdb keeps no more than one
     lib_version=0      LMDB 0.9, the on-disk format that storage.pages reads
 """
 
 from __future__ import annotations
 
 import os
+import resource
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -40,13 +41,14 @@ from storage.commit_mark import CommitMark, check_mark, read_mark
 from storage.encryption.cipher import Cipher
 from storage.encryption.keyring import load_cipher, refuse_unfinished_rewrite
 from storage.encryption.records import EncryptedRecords, PlainRecords
-from storage.errors import CorruptionError, DiskFaultError, StorageError
+from storage.errors import CorruptionError, DiskFaultError, OutOfResourcesError, StorageError
 from storage.pages import DATA_FILE, quick_check, way_out
 
 MAP_BYTES_LEAST: Final = 64 * 1024**3
 MAP_BYTES_MOST: Final = 8 * 1024**4
 """Some file systems tell of more than any address space has; a process has 128 TiB."""
 
+MAP_BYTES_HALVED_MIN: Final = 256 << 20
 LIVE_ATTEMPTS: Final = 4
 LIVE_PAUSE_S: Final = 0.02
 
@@ -194,6 +196,10 @@ class ReadTransaction:
                 self._env.pinned = self._env.pinned or self._env.raw.begin()
                 return self._env.pinned
             self._txn = self._env.raw.begin()
+        except lmdb.ReadersFullError as error:
+            if self._env.raw.reader_check():
+                return self.__enter__()
+            raise _readers_full(self._env.path) from error
         except lmdb.Error as error:
             raise self._env.corrupt(error) from error
         return self._txn
@@ -286,25 +292,7 @@ def open_environment(
         check_soundness(path, live=readonly)
     action = _CORRUPT_ACTION.format(way_out(path))
     try:
-        raw = lmdb.Environment(
-            os.fspath(path),
-            map_size=map_bytes or map_bytes_for(path),
-            subdir=True,
-            readonly=readonly,
-            metasync=True,
-            sync=True,
-            map_async=False,
-            mode=0o640,
-            create=fresh,
-            readahead=True,
-            writemap=False,
-            meminit=True,
-            max_readers=126,
-            max_dbs=len(databases),
-            max_spare_txns=4,
-            lock=True,
-            lib_version=0,
-        )
+        raw = _map(path, map_bytes, len(databases), readonly=readonly, fresh=fresh)
     except _CORRUPT_ERRORS as error:
         what = str(error)
         raise CorruptionError(str(path), "", "", what=what, action=action) from error
@@ -317,6 +305,8 @@ def open_environment(
         raise
     except lmdb.Error as error:
         raw.close()
+        if isinstance(error, lmdb.ReadersFullError):
+            raise _readers_full(path) from error
         what = f"a database is missing or damaged: {error}"
         raise CorruptionError(str(path), "", "", what=what, action=action) from error
     if not readonly:
@@ -325,10 +315,53 @@ def open_environment(
     return env
 
 
+def _map(
+    path: Path, map_bytes: int | None, max_dbs: int, *, readonly: bool, fresh: bool
+) -> lmdb.Environment:
+    """Open LMDB, halving a default map size until it fits the address space."""
+    size = map_bytes or map_bytes_for(path)
+    while True:
+        try:
+            return lmdb.Environment(
+                os.fspath(path),
+                map_size=size,
+                subdir=True,
+                readonly=readonly,
+                metasync=True,
+                sync=True,
+                map_async=False,
+                mode=0o640,
+                create=fresh,
+                readahead=True,
+                writemap=False,
+                meminit=True,
+                max_readers=126,
+                max_dbs=max_dbs,
+                max_spare_txns=1,
+                lock=True,
+                lib_version=0,
+            )
+        except lmdb.ReadersFullError as error:
+            raise _readers_full(path) from error
+        except lmdb.MemoryError as error:
+            if map_bytes or size < MAP_BYTES_HALVED_MIN:
+                raise OutOfResourcesError(
+                    f"{path}: cannot map {size} bytes; raise `ulimit -v`, or lower "
+                    "log_map_bytes and index_map_bytes"
+                ) from error
+            size //= 2
+
+
+def _readers_full(path: Path) -> OutOfResourcesError:
+    return OutOfResourcesError(f"{path}: all reader slots are in use; try again in a few seconds")
+
+
 def map_bytes_for(path: Path) -> int:
     """Return a bound that a file on the disk of `path` cannot reach. Raises OSError."""
     disk = os.statvfs(path)
-    return min(max(MAP_BYTES_LEAST, 2 * disk.f_blocks * disk.f_frsize), MAP_BYTES_MOST)
+    limit, _ = resource.getrlimit(resource.RLIMIT_AS)
+    share = MAP_BYTES_MOST if limit == resource.RLIM_INFINITY else limit // 8  # engines map too
+    return min(max(MAP_BYTES_LEAST, 2 * disk.f_blocks * disk.f_frsize), MAP_BYTES_MOST, share)
 
 
 def check_soundness(path: Path, *, live: bool = False) -> None:

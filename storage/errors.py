@@ -141,3 +141,7 @@ class EntryNotFoundError(StorageError):
         self.wanted = wanted
         self.first = first
         self.last = last
+
+
+class OutOfResourcesError(StorageError):
+    """Reader slots or address space ran out, which says nothing about the data."""

@@ -19,7 +19,6 @@ freed are left alone: the commit before it still needs them.
 
 from __future__ import annotations
 
-import ctypes
 import os
 import struct
 from collections.abc import Iterator
@@ -27,6 +26,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.pages import DATA_FILE, read_meta_pages
+from storage.platform import punch_hole
 
 _HEADER_BYTES: Final = 16
 _ROOT_OFFSET: Final = 80
@@ -35,7 +35,6 @@ _BRANCH: Final = 1
 _ELSEWHERE: Final = 1
 _NODE = struct.Struct("=HHHH")
 _U64 = struct.Struct("=Q")
-_PUNCH_HOLE: Final = 0x02 | 0x01  # FALLOC_FL_PUNCH_HOLE, which needs FALLOC_FL_KEEP_SIZE
 
 
 def give_back(environment: Path) -> None:
@@ -53,7 +52,7 @@ def give_back(environment: Path) -> None:
     try:
         pages = _FreePages(fd, newest.page_bytes).before(newest.place, newest.txn_id)
         for first, count in _runs(sorted(pages)):
-            _punch(fd, first * newest.page_bytes, count * newest.page_bytes)
+            punch_hole(fd, first * newest.page_bytes, count * newest.page_bytes)
     finally:
         os.close(fd)
 
@@ -107,11 +106,3 @@ def _runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
         first, count = number, 1
     if count:
         yield first, count
-
-
-def _punch(fd: int, offset: int, size: int) -> None:
-    fallocate = ctypes.CDLL(None, use_errno=True).fallocate
-    fallocate.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
-    if fallocate(fd, _PUNCH_HOLE, offset, size):
-        error = ctypes.get_errno()
-        raise OSError(error, os.strerror(error))

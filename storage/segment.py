@@ -21,7 +21,6 @@ to somebody; and an old part that went to the archive, in gzip.
 from __future__ import annotations
 
 import gzip
-import os
 import struct
 import zlib
 from collections.abc import Iterable, Iterator
@@ -40,6 +39,7 @@ from storage.format import (
     decode_log_record,
     next_chain_digest,
 )
+from storage.platform import flush_all
 
 QUARANTINE: Final = ".quarantine"
 """Suffix of a tail that was cut off."""
@@ -117,7 +117,7 @@ def write_segment(
             content = _checksummed(_blocks(header, records))
             file.writelines(encrypted(gzipped(content) if suffix == ARCHIVE else content, cipher))
             file.flush()
-            os.fsync(file.fileno())
+            flush_all(file.fileno())
         partial.rename(path)
     except OSError as error:
         raise DiskFaultError(directory / stem, str(error)) from error
@@ -133,7 +133,7 @@ def flush_segment(path: Path) -> None:
     """
     try:
         with path.open("rb") as file:
-            os.fsync(file.fileno())
+            flush_all(file.fileno())
         fsync_directory(path.parent)
         fsync_directory(path.parent.parent)
     except OSError as error:

@@ -23,7 +23,14 @@ from typing import Final
 from storage.child import child_environment
 from storage.data_directory import environment_paths
 from storage.encryption.keyring import KEYRING_FILE, load_cipher, refuse_unfinished_rewrite
-from storage.errors import REBUILD, RENEW, DataDirectoryAccessError, ForeignDataError, StorageError
+from storage.errors import (
+    REBUILD,
+    RENEW,
+    DataDirectoryAccessError,
+    ForeignDataError,
+    OutOfResourcesError,
+    StorageError,
+)
 from storage.marker import MARKER_FILE
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE
 from storage.verify_content import NEEDS, STAGES, Fault, Findings, run_stage
@@ -147,6 +154,8 @@ def _gather(
         case {"fault": dict(fields)}:
             gathered.faults.append(Fault(**fields))
             gathered.damaged.add(stage)
+        case {"unchecked": str(why)}:
+            raise OutOfResourcesError(f"{stage} could not be checked: {why}")
         case {"note": str(text)}:
             gathered.notes.append(text)
         case {"fact": [str(name), int(value) | str(value)]}:
@@ -178,7 +187,11 @@ def _child(path: Path, stages: Sequence[str]) -> int:
         sys.stdout.flush()
 
     for stage in stages:
-        run_stage(path, stage, Findings(emit))
+        try:
+            run_stage(path, stage, Findings(emit))
+        except OutOfResourcesError as error:
+            emit({"unchecked": str(error)})
+            break
         emit({"end": stage})
         if found:
             break  # the parent decides which stages still have sound ground

@@ -27,7 +27,13 @@ from storage.data_directory import (
     environment_paths,
 )
 from storage.env import LmdbEnv, check_soundness, open_environment
-from storage.errors import REBUILD, CorruptionError, EntryNotFoundError, StorageError
+from storage.errors import (
+    REBUILD,
+    CorruptionError,
+    EntryNotFoundError,
+    OutOfResourcesError,
+    StorageError,
+)
 from storage.event_layout import decode_batch, decode_index
 from storage.format import key_u64, unseal
 from storage.lock import is_held
@@ -142,6 +148,8 @@ def run_stage(path: Path, stage: str, findings: Findings) -> None:
                     _check_archive(env, archive_path(path), findings)
             case _:
                 raise ValueError(f"there is no stage {stage!r}")
+    except OutOfResourcesError:
+        raise
     except StorageError as error:
         findings.fault(error)
 

@@ -49,6 +49,7 @@ from storage.durable import fsync_directory
 from storage.env import LIVE_ATTEMPTS, LIVE_PAUSE_S
 from storage.errors import RENEW, CorruptionError
 from storage.format import crc32c, crc32c_extend
+from storage.platform import flush_all, flush_data
 
 WAL_FILE: Final = "wal"
 HALF_BYTES: Final = 512 * 1024
@@ -209,7 +210,7 @@ class WriteAheadLog:
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
         if not found.number:
             self._write(0, bytes(2 * HALF_BYTES))
-            os.fsync(self._fd)
+            flush_all(self._fd)
             fsync_directory(path.parent)
             self.wipe()
         else:
@@ -217,7 +218,7 @@ class WriteAheadLog:
             # flush, or whose flush failed, after which the kernel takes the pages for clean.
             kept = os.pread(self._fd, self._end, self._half())[_BEGIN:]
             self._write(self._half(), self._head(), kept)
-            os.fdatasync(self._fd)
+            flush_data(self._fd)
             self.note_durable()
 
     def has_room(self, size: int) -> bool:
@@ -233,7 +234,7 @@ class WriteAheadLog:
             self._write(self._half(), self._head(), frame, body)
         else:
             self._write(self._half() + self._end, frame, body)
-        os.fdatasync(self._fd)
+        flush_data(self._fd)
         self._frames = number
         self._end += _FRAME.size + len(body)
 
@@ -259,7 +260,7 @@ class WriteAheadLog:
         for _ in range(LAPS_MADE):
             self._begin_lap()
             self._write(self._half(), self._head(), bytes(_FRAME.size))
-        os.fdatasync(self._fd)
+        flush_data(self._fd)
 
     def close(self) -> None:
         """Close the file."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
@@ -23,18 +22,17 @@ from storage.durable import fsync_directory
 from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
+from storage.platform import open_files
 
 SERVICES_CONFIG = "services.toml"
 
 
 def directory_of(pid: int, cluster_id: str) -> Path | None:
     """The data directory that a node on this machine holds locked."""
-    for descriptor in Path(f"/proc/{pid}/fd").glob("*"):
-        with suppress(FileNotFoundError):  # closed meanwhile
-            path = descriptor.readlink()
-            marker = read_marker(path.parent) if path.name == LOCK_FILE else None
-            if marker and marker.cluster_id == cluster_id:
-                return path.parent
+    for path in open_files(pid):
+        marker = read_marker(path.parent) if path.name == LOCK_FILE else None
+        if marker and marker.cluster_id == cluster_id:
+            return path.parent
     return None
 
 

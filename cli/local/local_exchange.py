@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from storage.lock import holder, is_held
+from storage.platform import has_exited
 
 ENDPOINT_FILE = "endpoint.json"
 LOG_FILE = "exchange.log"
@@ -98,8 +99,4 @@ def is_alive(pid: int) -> bool:
         return False
     except PermissionError:
         return True
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_text("ascii", errors="replace")
-    except OSError:
-        return Path("/proc/self/stat").exists() is False  # gone meanwhile, or no /proc here
-    return stat.rpartition(")")[2].split()[0] not in {"Z", "X"}
+    return not has_exited(pid)

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import secrets
 import socket
-from pathlib import Path
+
+from storage.platform import first_ephemeral_port
 
 LOOPBACK = "127.0.0.1"
 PORT_MIN, PORT_MAX = 12_000, 65_536
@@ -49,6 +50,5 @@ def can_bind(port: int) -> bool:
 
 
 def _first_ephemeral_port() -> int:
-    path = Path("/proc/sys/net/ipv4/ip_local_port_range")
-    first = int(path.read_text().split()[0]) if path.exists() else EPHEMERAL_FIRST
+    first = first_ephemeral_port() or EPHEMERAL_FIRST
     return first if first > PORT_MIN + PORT_ATTEMPTS else PORT_MAX

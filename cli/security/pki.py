@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime as dt
 import ipaddress
 import os
+import re
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,11 +20,21 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from cli.security.revocation_list import CLOCK_SKEW, CRL, revoked_in, revoked_now, write_list
+from cli.security.revocation_list import (
+    CLOCK_SKEW,
+    CRL,
+    issuer_id,
+    revoked_in,
+    revoked_now,
+    write_list,
+)
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
 DAYS = 825
+DNS_NAME = re.compile(
+    r"(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*(?!\d+$)[a-z0-9][a-z0-9-]{0,62}"
+)
 KEY_MODE, CERTIFICATE_MODE, DIRECTORY_MODE = 0o600, 0o644, 0o700
 
 
@@ -69,19 +80,19 @@ def init(
         directory: made if it is not there, with mode 0700.
         nodes: names of the nodes.
         operators: names of the operators; their files are NAME.pem, NAME.key.
-        addresses: IP addresses under which clients reach the nodes.
+        addresses: IP addresses or DNS names under which clients reach the nodes.
         days: validity, from now on.
 
     Raises:
         PkiError: the directory holds something, a name comes twice, or is `ca` or `crl`.
-        ValueError: an address is not an IP address.
+        ValueError: an address is not an IP address or DNS name.
     """
     names = [*nodes, *operators]
     if len({CA, CRL, *names}) < len(names) + 2:
         told = ", ".join(names)
         raise PkiError(f"names must differ from each other, {CA!r} and {CRL!r}: {told}")
     for address in addresses:
-        ipaddress.ip_address(address)  # before anything is written
+        _host_name(address)  # before anything is written
     _make_directory(directory)
     subject = x509.Name(
         [
@@ -105,12 +116,12 @@ def issue(
         directory: that `init` made.
         role: node, operator or member.
         name: as the cluster, or the exchange, knows it.
-        addresses: IP addresses of a node.
+        addresses: IP addresses or DNS names of a node.
         days: validity; never beyond the authority's.
 
     Raises:
         PkiError: there is no authority, or the name has files already.
-        ValueError: an address is not an IP address.
+        ValueError: an address is not an IP address or DNS name.
     """
     if name == CRL:
         raise PkiError(f"{name!r} is reserved for the revocation list; choose another name")
@@ -120,7 +131,7 @@ def issue(
     names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(f"{role}:{name}")]
     purposes = [ExtendedKeyUsageOID.CLIENT_AUTH]
     if role == NODE:
-        names += [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
+        names += [_host_name(address) for address in addresses]
         purposes.append(ExtendedKeyUsageOID.SERVER_AUTH)
     certificate = (
         _builder(subject, authority.subject, own.public_key(), days, authority.not_valid_after_utc)
@@ -128,6 +139,7 @@ def issue(
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(is_authority=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
+        .add_extension(issuer_id(key), critical=False)
         .sign(key, hashes.SHA256())
     )
     _write(directory, name, certificate, own)
@@ -189,6 +201,15 @@ def show(directory: Path) -> list[Identity]:
     return [_identity(path, _read_certificate(path), rows) for path in paths]
 
 
+def _host_name(host: str) -> x509.GeneralName:
+    if DNS_NAME.fullmatch(host.lower()):
+        return x509.DNSName(host.lower())
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host))
+    except ValueError:
+        raise ValueError(f"{host!r} is not an IP address or DNS name") from None
+
+
 def _make_directory(path: Path) -> None:
     path.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
     if any(path.iterdir()):
@@ -203,6 +224,7 @@ def _make_authority(
         _builder(subject, subject, key.public_key(), days)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(is_authority=True), critical=True)
+        .add_extension(issuer_id(key), critical=False)
         .sign(key, hashes.SHA256())
     )
     _write(directory, CA, certificate, key)
@@ -226,6 +248,7 @@ def _builder(
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - CLOCK_SKEW)
         .not_valid_after(min(end, at_most) if at_most else end)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
     )
 
 

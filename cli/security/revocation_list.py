@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import datetime as dt
 import os
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -32,6 +33,11 @@ def revoked_now(serial_number: int) -> x509.RevokedCertificate:
     return builder.revocation_date(dt.datetime.now(dt.UTC)).build()
 
 
+def issuer_id(key: ec.EllipticCurvePrivateKey) -> x509.AuthorityKeyIdentifier:
+    """The extension that names the signing key."""
+    return x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key())
+
+
 def write_list(
     directory: Path,
     authority: x509.Certificate,
@@ -44,6 +50,8 @@ def write_list(
         .issuer_name(authority.subject)
         .last_update(dt.datetime.now(dt.UTC) - CLOCK_SKEW)
         .next_update(authority.not_valid_after_utc)
+        .add_extension(issuer_id(key), critical=False)
+        .add_extension(x509.CRLNumber(time.time_ns()), critical=False)  # rises across renewals
     )
     for row in rows:
         builder = builder.add_revoked_certificate(row)

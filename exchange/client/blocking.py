@@ -26,7 +26,7 @@ from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport, Ma
 from exchange.client.aio import AsyncClient
 from exchange.client.caller import TIMEOUT_S
 from exchange.client.commands import Command
-from exchange.client.endpoints import Tls
+from exchange.client.endpoints import AFTER_FORK, Tls
 from exchange.client.local_book import LocalBook
 from exchange.client.order_session import OrderSession
 from exchange.client.streams import ResumingStream
@@ -38,8 +38,6 @@ Item = TypeVar("Item")
 
 END_S = 1.0
 """For the calls of other threads to hear that the client was closed."""
-
-AFTER_FORK = "the client belongs to the process that made it; make one after the fork"
 
 
 class LoopThread:

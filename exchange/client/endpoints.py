@@ -7,11 +7,15 @@ from __future__ import annotations
 
 import ipaddress
 import json
+import os
 import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cache
 
 import grpc
+
+from exchange.client.errors import Fault, UnavailableError
 
 ORDER_SERVICE = "exchange.api.v1.OrderService"
 """Served by the primary only."""
@@ -30,6 +34,11 @@ CONNECT_MS = 5_000
 KEEPALIVE_MS = 15_000
 KEEPALIVE_TIMEOUT_MS = 5_000
 PORT_MAX = 65_535
+
+AFTER_FORK = (
+    "gRPC cannot be used in a process forked after a client was created; start workers with "
+    'multiprocessing.get_context("spawn"), or fork before the first client'
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,13 +89,16 @@ def first_outside(endpoints: Sequence[str]) -> str:
 def target_of(endpoints: Sequence[str]) -> str:
     """The gRPC target of a cluster.
 
-    Host names among several endpoints are resolved here, once; a single name is left to gRPC.
-    Raises ValueError if a name does not resolve, or IPv4 and IPv6 are mixed.
+    Host names among several endpoints are resolved here, and left out if that fails; a single name
+    is left to gRPC. Raises UnavailableError if none resolves, ValueError for IPv4 beside IPv6.
     """
     pairs = [_split(endpoint) for endpoint in endpoints]
     if len(pairs) == 1 and not _is_ip(pairs[0][0]):
         return f"dns:///{pairs[0][0]}:{pairs[0][1]}"
-    addresses = [(_resolved(host), port) for host, port in pairs]
+    addresses = [(address, port) for host, port in pairs if (address := _resolved(host))]
+    if not addresses:
+        message = f"no host name of {', '.join(endpoints)} resolves"
+        raise UnavailableError(Fault("UNAVAILABLE", "NOT_REACHED", message))
     versions = {ipaddress.ip_address(host).version for host, _ in addresses}
     if len(versions) > 1:
         raise ValueError(f"endpoints {', '.join(endpoints)} mix IPv4 and IPv6; use one of them")
@@ -95,13 +107,18 @@ def target_of(endpoints: Sequence[str]) -> str:
     return "ipv4:" + ",".join(f"{host}:{port}" for host, port in addresses)
 
 
+def needs_resolving(endpoints: Sequence[str]) -> bool:
+    """Whether `target_of` looks up host names."""
+    return len(endpoints) > 1 and not all(_is_ip(host) for host, _ in addresses_of(endpoints))
+
+
 def addresses_of(endpoints: Sequence[str]) -> list[tuple[str, int]]:
     """Host and port of each endpoint."""
     return [_split(endpoint) for endpoint in endpoints]
 
 
 def open_channel(
-    endpoints: Sequence[str], tls: Tls | None, *, health_service: str
+    endpoints: Sequence[str], tls: Tls | None, *, health_service: str, target: str = ""
 ) -> grpc.aio.Channel:
     """A channel to a cluster; it connects when it is used.
 
@@ -109,7 +126,10 @@ def open_channel(
         endpoints: as `parse_endpoints` gives them.
         tls: None = without TLS.
         health_service: calls go only to nodes that say they serve it; "" reaches any that runs.
+        target: `target_of(endpoints)`, if it is known already.
     """
+    if _first_pid() != os.getpid():
+        raise RuntimeError(AFTER_FORK)
     options: list[tuple[str, int | str]] = [
         ("grpc.max_receive_message_length", RECEIVE_BYTES_MAX),
         ("grpc.max_send_message_length", RECEIVE_BYTES_MAX),
@@ -123,7 +143,9 @@ def open_channel(
         ("grpc.enable_retries", 0),  # retries are `retry.py`'s, which knows the keys
         ("grpc.service_config", json.dumps(_service_config(health_service))),
     ]
-    target = target_of(endpoints)
+    target = target or target_of(endpoints)
+    if len(endpoints) > 1 or not first_outside(endpoints):
+        options.append(("grpc.enable_http_proxy", 0))  # a proxy reaches neither a list nor loopback
     if tls is None:
         return grpc.aio.insecure_channel(target, options=options)
     name = endpoints[0].rpartition(":")[0]
@@ -163,6 +185,12 @@ def _resolved(host: str) -> str:
         return host
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except OSError as error:
-        raise ValueError(f"endpoint host {host!r} does not resolve: {error}") from error
-    return str(found[0][4][0])
+    except OSError:
+        return ""
+    return str(min(found, key=lambda row: row[0] != socket.AF_INET)[4][0])
+
+
+@cache
+def _first_pid() -> int:
+    """The process that opened the first channel; a forked child inherits the answer."""
+    return os.getpid()

@@ -33,9 +33,12 @@ from exchange.client.endpoints import (
     Tls,
     addresses_of,
     first_outside,
+    needs_resolving,
     open_channel,
     parse_endpoints,
+    target_of,
 )
+from exchange.client.errors import UnavailableError
 from exchange.client.unreached import CLOSED, UNHEALTHY, tls_fault, what_it_wants
 
 if TYPE_CHECKING:
@@ -61,6 +64,9 @@ DIRECT_S = 0.5
 HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 PROBLEM_S = 0.2
 """A line that failed to connect says so at once."""
+
+RESOLVE_S = 1.0
+"""Shortest time between two lookups of the host names."""
 
 LOOK_S = 0.1
 SURE_LOOKS = 3
@@ -130,6 +136,8 @@ class Route:
         self._health_service = health_service if len(endpoints) > 1 else ""
         self._direct_to = ""
         self._lines: list[Line] = []
+        self._target = target_of(endpoints)
+        self._resolving: asyncio.Task[None] | None = None
         self.current = self._home()
 
     @property
@@ -189,6 +197,8 @@ class Route:
             state = line.channel.get_state(try_to_connect=True)
             if state is grpc.ChannelConnectivity.READY:
                 return
+            if needs_resolving(self._endpoints) and (not self._resolving or self._resolving.done()):
+                self._resolving = asyncio.create_task(self._resolve(), name="resolve")
             if state is grpc.ChannelConnectivity.TRANSIENT_FAILURE and not line.is_direct:
                 looks += 1
                 if why := await self._tls_fault(line, looks):
@@ -196,6 +206,15 @@ class Route:
             with suppress(TimeoutError):
                 async with asyncio.timeout(LOOK_S):
                     await line.channel.wait_for_state_change(state)
+
+    async def _resolve(self) -> None:
+        """Follow host names that have moved or come back, without blocking the event loop."""
+        with suppress(UnavailableError, ValueError):  # keep the last addresses that were usable
+            target = await asyncio.to_thread(target_of, self._endpoints)
+            if target != self._target:
+                self._target = target
+                self._go(self._home())
+        await asyncio.sleep(RESOLVE_S)
 
     # Not while any node answers: then it is one node's fault, and another will serve.
     async def _tls_fault(self, line: Line, looks: int) -> str:
@@ -210,7 +229,9 @@ class Route:
     async def problem(self) -> str:
         """Why the current line does not connect, as the transport says it; "" = not known."""
         if self._health_service:
-            whoever = open_channel(self._endpoints, self._tls, health_service="")
+            whoever = open_channel(
+                self._endpoints, self._tls, health_service="", target=self._target
+            )
             found = await _ask(whoever, waits=True)
             await whoever.close()
             if not found:
@@ -219,6 +240,8 @@ class Route:
 
     async def close(self) -> None:
         """End all calls and close every line."""
+        if self._resolving:
+            self._resolving.cancel()
         lines, self._lines = self._lines, []
         await asyncio.gather(*(line.channel.close() for line in lines))
 
@@ -245,7 +268,9 @@ class Route:
         return self._open(parse_endpoints(endpoint), "", is_direct=True)
 
     def _open(self, endpoints: Sequence[str], service: str, *, is_direct: bool) -> Line:
-        channel = open_channel(endpoints, self._tls, health_service=service)
+        channel = open_channel(
+            endpoints, self._tls, health_service=service, target="" if is_direct else self._target
+        )
         line = Line(channel, is_direct=is_direct)
         self._lines.append(line)
         return line

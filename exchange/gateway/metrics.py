@@ -21,7 +21,7 @@ BUCKETS_S = (0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 
 CODE_NAMES = {
     code: "".join(part.capitalize() for part in code.name.split("_")) if code.name != "OK" else "OK"
     for code in StatusCode
-}
+} | {StatusCode.CANCELLED: "Canceled"}
 """As grpc-go spells them: OK, InvalidArgument, ..."""
 
 

@@ -70,8 +70,6 @@ STOP_GRACE_S = 5.0
 LAST_WORDS_S = 0.25
 """For the last answers to leave; watchers of the health service would stay for ever."""
 
-MIN_PING_INTERVAL_MS = 10_000
-"""Clients may ping this often; grpc's own default of 5 minutes would cut them off."""
 
 KEEPALIVE_MS = 5_000
 KEEPALIVE_TIMEOUT_MS = 5_000
@@ -358,6 +356,5 @@ def _options(config: NodeConfig) -> list[tuple[str, int]]:
         ("grpc.keepalive_timeout_ms", KEEPALIVE_TIMEOUT_MS),
         ("grpc.http2.ping_timeout_ms", KEEPALIVE_TIMEOUT_MS),  # of a ping that was on its way
         ("grpc.keepalive_permit_without_calls", 1),
-        ("grpc.http2.min_recv_ping_interval_without_data_ms", MIN_PING_INTERVAL_MS),
         ("grpc.http2.max_ping_strikes", 0),
     ]

@@ -11,16 +11,15 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from storage.platform import monotonic_ns
+
+__all__ = ["FOLLOW_NS", "STEP_NS", "BentClock", "SystemClock", "monotonic_ns"]
+
 STEP_NS: Final = 2_000_000_000
 """Who sets the machine's clock by less corrects it, and is followed at once."""
 
 FOLLOW_NS: Final = 600_000_000_000
 """Another time is followed once it has lasted for so long: a wrong one is set right by then."""
-
-
-def monotonic_ns() -> int:
-    """A clock that nobody can set. It runs while the machine sleeps: a lease must end then too."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
 class SystemClock:

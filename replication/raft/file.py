@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Protocol
 
 from storage.durable import fsync_directory, write_durably
+from storage.platform import flush_data
 
 
 class JournalFile(Protocol):
@@ -57,7 +58,7 @@ class DiskFile:
         view = memoryview(data)
         while view:
             view = view[os.write(self._fd, view) :]
-        os.fdatasync(self._fd)
+        flush_data(self._fd)
 
     def replace(self, content: bytes) -> None:
         """As `JournalFile.replace`."""

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from storage.durable import fsync_directory
 from storage.errors import EncryptionError
+from storage.platform import flush_all
 
 KEY_BYTES: Final = 32
 NONCE_BYTES: Final = 12
@@ -40,7 +41,7 @@ class FileKey:
             with os.fdopen(fd, "w") as file:
                 file.write(os.urandom(KEY_BYTES).hex() + "\n")
                 file.flush()
-                os.fsync(fd)
+                flush_all(fd)
             fsync_directory(Path(self.source).parent)
         except OSError as error:
             raise EncryptionError(f"cannot create key {self.source}: {error.strerror}") from error

@@ -73,9 +73,7 @@ class LossyDisk:
         """Everything inside writes to this disk; laps are short, and LMDB takes them when asked."""
         calls = {name: getattr(os, name) for name in ("pread", "open", "close")}
         flags = {name: getattr(os, name) for name in ("O_RDWR", "O_CREAT", "O_CLOEXEC")}
-        system = SimpleNamespace(
-            pwrite=self._pwrite, fdatasync=self._flush, fsync=self._flush, **calls, **flags
-        )
+        system = SimpleNamespace(pwrite=self._pwrite, **calls, **flags)
         leave = env.WriteTransaction.__exit__
 
         def commit(txn: env.WriteTransaction, *error: Any) -> bool:
@@ -86,7 +84,7 @@ class LossyDisk:
             return left
 
         with (
-            mock.patch.object(wal, "os", system),
+            mock.patch.multiple(wal, os=system, flush_data=self._flush, flush_all=self._flush),
             mock.patch.object(wal, "HALF_BYTES", HALF),
             mock.patch.object(journal, "SHORT_BYTES", HALF - 200),
             mock.patch.object(journal, "LAP_ENTRIES", LAP_ENTRIES),

@@ -74,6 +74,7 @@ def forgetful() -> Iterator[ForgetfulDisk]:
     disk = ForgetfulDisk(lambda: None)
     with (
         mock.patch.object(wal, "os", disk.os),
+        mock.patch("storage.platform.os", disk.os),
         mock.patch.object(wal, "fsync_directory"),
         mock.patch.object(wal, "HALF_BYTES", HALF),
     ):

@@ -320,6 +320,7 @@ class MarketHost:
         while True:
             await asyncio.sleep(DISK_CHECK_PERIOD_S)
             try:
+                self._data.clear_dead_readers()
                 self._check_disk()
                 self._check_clock()
                 if self._server is not None:

@@ -207,7 +207,7 @@ def test_exctl_makes_and_shows_them(tmp_path: Path) -> None:
         (("init", "{dir}", "--nodes", "N 1"), 2, "must be 1 to 32"),
         (("show", "{dir}"), 1, "has no certificates"),
         (("issue", "{dir}", "node", "n1"), 1, "there is no certificate"),
-        (("init", "{dir}", "--address", "nowhere"), 2, "nowhere"),
+        (("init", "{dir}", "--address", "no where"), 2, "no where"),
     ],
 )
 def test_what_is_wrong_is_named(

@@ -60,7 +60,7 @@ async def test_a_client_that_is_over_says_so(venue: Venue) -> None:
             stream = client.executions()
             with (
                 mock.patch.object(os, "getpid", return_value=0),
-                pytest.raises(RuntimeError, match="make one after the fork"),
+                pytest.raises(RuntimeError, match="spawn"),
             ):
                 client.list_orders()
             assert client.list_orders() == []

@@ -62,6 +62,7 @@ class MappedFile {
 class Capture {
  public:
   static constexpr size_t kBytesMax = size_t{1} << 38;  // of address space, in the child alone
+  static constexpr size_t kBytesMin = size_t{1} << 30;
   static constexpr unsigned kPollUs = 2'000;
   static constexpr int kPollsWithoutWork = 5'000;  // 10 s without a microsecond of processor time
   static constexpr int kNiceness = 5;
@@ -105,25 +106,45 @@ class Capture {
   static constexpr int kBroken = 255;
 
   static pid_t fork_bare() {
-#if defined(__GLIBC__) && !__GLIBC_PREREQ(2, 34)
+#ifdef __GLIBC__
+#if __GLIBC_PREREQ(2, 34)
+    return _Fork();
+#else
     return static_cast<pid_t>(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0));
+#endif
 #else
     return _Fork();
 #endif
   }
+  // Closes every descriptor but 0. close_range needs Linux 5.9.
+  static void close_the_rest() {
+#ifdef SYS_close_range
+    if (syscall(SYS_close_range, 1u, ~0u, 0u) == 0) return;
+#endif
+    rlimit files{};
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0) _exit(errno);
+    for (rlim_t fd = 1; fd < files.rlim_cur; ++fd) close(static_cast<int>(fd));
+  }
   [[noreturn]] void encode(State& state) const {
-    if (dup2(file_, 0) < 0 || syscall(SYS_close_range, 1u, ~0u, 0u) != 0) _exit(errno);
+    rlimit file_size{};
+    if (dup2(file_, 0) < 0 || getrlimit(RLIMIT_FSIZE, &file_size) != 0) _exit(errno);
+    close_the_rest();
     give_way();
-    if (ftruncate(0, static_cast<off_t>(kBytesMax)) != 0) _exit(errno);
-    void* at = mmap(nullptr, kBytesMax, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, 0, 0);
-    if (at == MAP_FAILED) _exit(errno);
+    size_t bytes = file_size.rlim_cur < kBytesMax ? file_size.rlim_cur : kBytesMax;
+    if (ftruncate(0, static_cast<off_t>(bytes)) != 0) _exit(errno);
+    void* at;
+    while ((at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, 0, 0)) ==
+           MAP_FAILED) {
+      if (errno != ENOMEM || bytes <= kBytesMin) _exit(errno);
+      bytes /= 2;
+    }
     off_t size = 0;
     try {
-      Out out(static_cast<uint8_t*>(at), kBytesMax);
+      Out out(static_cast<uint8_t*>(at), bytes);
       SnapshotWriter(state, out).write_for(parent_);
       size = static_cast<off_t>(out.size());
     } catch (const std::bad_alloc&) {
-      _exit(ENOMEM);
+      _exit(bytes == file_size.rlim_cur ? EFBIG : ENOMEM);
     } catch (...) {
       _exit(kBroken);
     }

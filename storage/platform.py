@@ -1,0 +1,89 @@
+"""System calls that only Linux has, each with a fallback for other POSIX systems."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import fcntl
+import os
+import resource
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+PROC = Path("/proc")
+_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+_PUNCH_HOLE = 0x02 | 0x01  # FALLOC_FL_PUNCH_HOLE, which needs FALLOC_FL_KEEP_SIZE
+
+
+def monotonic_ns() -> int:
+    """A clock that cannot be set and runs during suspend, so that leases expire then too."""
+    return time.clock_gettime_ns(_CLOCK)
+
+
+def flush_all(fd: int) -> None:
+    """Make a file's data and metadata durable. On macOS, fsync stops at the drive's cache."""
+    if full_sync := getattr(fcntl, "F_FULLFSYNC", None):
+        fcntl.fcntl(fd, full_sync)
+    else:
+        os.fsync(fd)
+
+
+def flush_data(fd: int) -> None:
+    """Make a file's data durable."""
+    getattr(os, "fdatasync", flush_all)(fd)
+
+
+def allocate(fd: int, size: int) -> None:
+    """Reserve disk space for a new file. Raises OSError."""
+    if hasattr(os, "posix_fallocate"):
+        os.posix_fallocate(fd, 0, size)
+        return
+    while size:
+        size -= os.write(fd, bytes(size))
+
+
+def punch_hole(fd: int, offset: int, size: int) -> None:
+    """Return a range of a file to the file system. Raises OSError where that is not supported."""
+    fallocate = getattr(ctypes.CDLL(None, use_errno=True), "fallocate", None)
+    if fallocate is None:
+        raise OSError(errno.ENOTSUP, os.strerror(errno.ENOTSUP))
+    fallocate.argtypes = (ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64)
+    if fallocate(fd, _PUNCH_HOLE, offset, size):
+        error = ctypes.get_errno()
+        raise OSError(error, os.strerror(error))
+
+
+def resident_bytes() -> int:
+    """This process's private memory; without /proc, its peak resident size."""
+    try:
+        _, resident, shared, *_ = map(int, (PROC / "self/statm").read_bytes().split())
+    except FileNotFoundError:
+        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        return peak * {"darwin": 1}.get(sys.platform, 1024)
+    return (resident - shared) * resource.getpagesize()
+
+
+def has_exited(pid: int) -> bool:
+    """Whether a process that still accepts signals is a zombie; False without /proc."""
+    try:
+        stat = (PROC / f"{pid}/stat").read_text("ascii", errors="replace")
+    except OSError:
+        return (PROC / "self/stat").exists()
+    return stat.rpartition(")")[2].split()[0] in {"Z", "X"}
+
+
+def open_files(pid: int) -> list[Path]:
+    """The files that a process has open; none without /proc."""
+    found = []
+    for descriptor in (PROC / f"{pid}/fd").glob("*"):
+        with suppress(FileNotFoundError):  # closed meanwhile
+            found.append(descriptor.readlink())
+    return found
+
+
+def first_ephemeral_port() -> int | None:
+    """The lowest port that the system gives to outgoing connections, if known."""
+    path = PROC / "sys/net/ipv4/ip_local_port_range"
+    return int(path.read_text().split()[0]) if path.exists() else None
