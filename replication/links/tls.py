@@ -101,13 +101,13 @@ class LinkSettings:
     greeting_s: float = 2.0
     instances: Mapping[str, int] = field(default_factory=dict)
 
-    def pair_hash(self, peer: str) -> int:
+    def pair_hash(self, peer: str) -> bytes:
         """What both ends of a link must agree on: the cluster, and which instance each is."""
         pair = [self.instances.get(name, 1) for name in sorted((self.node, peer))]
         suffix = "" if pair == [1, 1] else "\0{}\0{}".format(*pair)
         return cluster_hash(self.cluster_id + suffix)
 
-    def admits(self, peer: str, pair_hash: int) -> bool:
+    def admits(self, peer: str, pair_hash: bytes) -> bool:
         """Whether a peer that greeted with this hash belongs to the cluster."""
         return peer in self.peers and self.pair_hash(peer) == pair_hash
 
@@ -429,7 +429,7 @@ def _first_frame(channel: Channel, reader: FrameReader, deadline: float, *kinds:
             return body
 
 
-def _welcomed(channel: Channel, reader: FrameReader, deadline: float, peer: str) -> int:
+def _welcomed(channel: Channel, reader: FrameReader, deadline: float, peer: str) -> bytes:
     try:
         welcome = unpack_welcome(_first_frame(channel, reader, deadline, WELCOME))
     except Refused as refused:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import statistics
 import time
 from collections import defaultdict
 from contextlib import ExitStack
@@ -43,7 +42,7 @@ def bench_encryption(report, directory, *, quick):
             for name in nodes:
                 prefix = f"encryption.n{load.size}.{name}"
                 report.rate(f"{prefix}.orders_per_s", rates[name])
-                report.value(f"{prefix}.cpu_per_order", statistics.mean(costs[name]), "ns")
+                report.value(f"{prefix}.cpu_per_order", costs[name], "ns")
 
 
 def _measure(node, load):

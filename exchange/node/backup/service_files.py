@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import sqlite3
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
+from urllib.parse import unquote, urlsplit
 
 from exchange.node.backup.layout import Backup, BackupError
 from storage.durable import write_durably
@@ -39,6 +43,18 @@ def read_tree(name: str, root: Path) -> Iterator[NamedContent]:
                     raise BackupError(f"a service just replaced {path}; try again") from error
                 with file:
                     yield str(name / path.relative_to(root)), _content(path, file)
+
+
+def read_database(service: str, url: str) -> Iterator[NamedContent]:
+    """The database that a service's configuration names."""
+    scheme, _, rest = url.partition("://")
+    if scheme.startswith("postgres"):
+        yield f"{SERVICES}/{service}/store.pgdump", _dump(service, f"postgresql://{rest}")
+        return
+    path = Path(rest[1:].partition("?")[0])
+    if not scheme.startswith("sqlite") or not path.is_file():
+        raise BackupError(f"{service}.database is neither PostgreSQL nor an existing SQLite file")
+    yield from read_tree(f"{SERVICES}/{service}/store.sqlite", path)
 
 
 def restore_files(backup: Backup, root: Path, secrets_key: Path, *, is_rewound: bool) -> None:
@@ -73,3 +89,25 @@ def _content(path: Path, file: BinaryIO) -> Iterator[bytes]:
         except sqlite3.Error as error:
             raise BackupError(f"cannot copy the database {path}: {error}") from error
         yield from iter(partial(copy.read, 1 << 20), b"")
+
+
+def _dump(service: str, url: str) -> Iterator[bytes]:
+    environment = {"PGCONNECT_TIMEOUT": "10", **os.environ}
+    if password := urlsplit(url).password:  # other users can read a command line
+        environment["PGPASSWORD"] = unquote(password)
+        url = url.replace(f":{password}@", "@", 1)
+    program = shutil.which("pg_dump")
+    if program is None:
+        raise BackupError(f"{service}.database is on PostgreSQL: install pg_dump to back it up")
+    command = [program, "--format=custom", "--compress=0", "--no-password", f"--dbname={url}"]
+    with (
+        tempfile.TemporaryFile("w+") as errors,
+        subprocess.Popen(  # noqa: S603 - no shell; the URL is the operator's
+            command, env=environment, stdout=subprocess.PIPE, stderr=errors
+        ) as process,
+    ):
+        while process.stdout and (part := process.stdout.read(1 << 20)):
+            yield part
+        if process.wait():
+            errors.seek(0)
+            raise BackupError(f"cannot dump {service}.database: {errors.read().strip()}")
