@@ -56,6 +56,8 @@ class Tag(IntEnum):
     MarketDepth = 264
     MDUpdateType = 265
     QuoteCancelType = 298
+    QuoteEntryID = 299
+    QuoteSetID = 302
     SecurityReqID = 320
     SecurityStatusReqID = 324
     TradSesReqID = 335

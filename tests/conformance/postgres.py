@@ -1,0 +1,35 @@
+"""A temporary PostgreSQL server on loopback."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import tempfile
+from contextlib import contextmanager
+from pathlib import Path
+
+from cli.local.ports import free_port
+from tests.conformance.judges import program
+
+
+@contextmanager
+def postgres():
+    """Yields the URL of an empty database."""
+    programs = program("initdb", *Path("/usr/lib/postgresql").glob("*/bin")).parent
+    user = "nobody" if os.geteuid() == 0 else None  # the server does not run as root
+    with tempfile.TemporaryDirectory() as folder:
+
+        def run(name, *arguments):
+            command = [programs / name, "-D", "data", *arguments]
+            subprocess.run(command, cwd=folder, user=user, check=True, stdout=subprocess.DEVNULL)
+
+        if user:
+            shutil.chown(folder, user)
+        port = free_port()
+        run("initdb", "--no-sync", "-A", "trust", "-U", "lockstep", "-E", "UTF8", "--no-locale")
+        run("pg_ctl", "start", "-l", "log", "-o", f"-F -h 127.0.0.1 -p {port} -k {folder}")
+        try:
+            yield f"postgresql://lockstep@127.0.0.1:{port}/postgres"
+        finally:
+            run("pg_ctl", "stop", "-m", "immediate")
