@@ -13,6 +13,7 @@ TABLE = {
     "up": Lazy("cli.commands.local.up", "up_command", "Start the exchange on this machine."),
     "down": Lazy("cli.commands.local.down", "down_command", "Stop it; the data stays."),
     "serve": Lazy("cli.commands.local.serve", "serve_command", "Run one node as configured."),
+    "service": Lazy("cli.commands.local.service", "service", "Run services: web, FIX and more."),
     "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),
 }
 

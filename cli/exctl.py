@@ -22,6 +22,8 @@ TABLE = {
     ),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
+    "apikey": Lazy(HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."),
+    "user": Lazy(HERE + "access.user", "user", "Users and their roles."),
     "instrument": Lazy(
         HERE + "market.instrument", "instrument", "What can be traded: add, list ..."
     ),

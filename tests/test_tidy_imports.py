@@ -88,6 +88,7 @@ ROOMS: dict[str, tuple[str, ...]] = {
     "replication": ("replication.raft.records", "storage"),
     "replication.raft.records": ("storage",),  # bytes <-> records, pure
     "cli": (
+        "exchange.api",  # messages and stubs of the services
         *CORE,  # engine: `exchange scenario`, offline replay
         "exchange",
         "exchange.client",
@@ -127,7 +128,7 @@ LIBRARIES: dict[str, str] = {
     "click": r"cli(\.\w+)*",
     "cryptography": r"storage\.encryption\.\w+|"
     r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
-    r"|exchange\.gateway\.access\.revocation_lists",
+    r"|exchange\.gateway\.access\.(revocation_lists|sealed_secrets)",
     "rich": r"cli(\.\w+)*",
     "exchange_calendars": r"exchange\.schedule\.sessions",
 }

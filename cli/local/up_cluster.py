@@ -30,8 +30,9 @@ from cli.local.cluster_files import (
     lay_out,
     read_nodes,
 )
-from cli.local.detached import PATIENCE_S, move_in
+from cli.local.detached import PATIENCE_S, environment, move_in
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
+from cli.local.service_process import ServiceProcess, services_notice
 from cli.local.supervisor import SERVE, Supervisor, Watched
 from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
 from exchange.node.data.superseded import SUPERSEDED_FILE
@@ -61,6 +62,7 @@ def run_cluster(
     demo_seed: int | None,
     bare: bool,
     log: Path | None,
+    with_services: bool = False,
     serve: Sequence[str] = SERVE,
 ) -> int:
     """Run the cluster of `data` until SIGINT or SIGTERM; the exit status.
@@ -71,6 +73,7 @@ def run_cluster(
         demo_seed: of the demo market; None = no market.
         bare: leave a new exchange empty.
         log: where the output goes, of a start in the background.
+        with_services: also run the default services.
         serve: the command that runs a node.
     """
     from exchange.errors import OperatorFault
@@ -88,8 +91,11 @@ def run_cluster(
         click.echo(f"exchange: {error}", err=True)
         return exit_codes.REFUSED
     move_in(log, data)
+    services = ServiceProcess(data, environment(), enabled=with_services)
     try:
-        return asyncio.run(_watch(data, Supervisor(nodes, _tell_now, serve), demo_seed, bare=bare))
+        return asyncio.run(
+            _watch(data, Supervisor(nodes, _tell_now, serve), services, demo_seed, bare=bare)
+        )
     finally:
         forget_endpoint(data)
         lock.release()
@@ -104,6 +110,7 @@ def _tell_now(line: str) -> None:
 async def _watch(
     data: Path,
     supervisor: Supervisor,
+    services: ServiceProcess,
     demo_seed: int | None,
     *,
     bare: bool,
@@ -113,7 +120,9 @@ async def _watch(
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, stopping.set)
     supervisor.start()
-    ready = loop.create_task(_make_ready(data, supervisor, demo_seed, bare=bare), name="up")
+    ready = loop.create_task(
+        _make_ready(data, supervisor, services, demo_seed, bare=bare), name="up"
+    )
     code = exit_codes.OK
     try:
         while not stopping.is_set():
@@ -137,6 +146,7 @@ async def _watch(
         ready.cancel()
         await asyncio.wait([ready])
         tell_failure(ready)
+        await services.stop()
         left = await asyncio.to_thread(supervisor.stop)
         for name in left:
             click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
@@ -216,7 +226,12 @@ def _is_told(data: Path) -> bool:
 
 
 async def _make_ready(
-    data: Path, supervisor: Supervisor, demo_seed: int | None, *, bare: bool
+    data: Path,
+    supervisor: Supervisor,
+    services: ServiceProcess,
+    demo_seed: int | None,
+    *,
+    bare: bool,
 ) -> None:
     nodes = [one.node for one in supervisor.watched]
     endpoints = ",".join(node.api for node in nodes)
@@ -227,6 +242,7 @@ async def _make_ready(
                 await asyncio.sleep(WATCH_S)
     if not pause:
         await give_demo(endpoints, bare=bare, timeout_s=SERVING_S)
+    await services.start(endpoints)
     write_endpoint(data, endpoints)
     click.echo(f"the cluster serves (data {data}, pid {os.getpid()})")
     primary = status.header.node
@@ -236,7 +252,7 @@ async def _make_ready(
         role = role if running(node.data) else "STOPPED"
         click.echo(f"  {node.name:<8} {role:<8} {node.api}  log {node.log}")
     click.echo(
-        f"{try_this(endpoints, data)}"
+        f"{services_notice(data)}{try_this(endpoints, data)}"
         f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
     )
     tell_stopped(data)

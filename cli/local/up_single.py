@@ -17,15 +17,22 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.commands.local.serve import LOG_FORMAT
-from cli.local.detached import move_in
+from cli.local.detached import environment, move_in
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoint
+from cli.local.service_process import ServiceProcess, services_notice
 
 if TYPE_CHECKING:
     from exchange.node.composition import AnyNode
 
 
 def run_single(
-    data: Path, port: int, *, demo_seed: int | None, bare: bool, log: Path | None
+    data: Path,
+    port: int,
+    *,
+    demo_seed: int | None,
+    bare: bool,
+    log: Path | None,
+    with_services: bool = False,
 ) -> int:
     """Serve until SIGINT or SIGTERM; the exit status.
 
@@ -35,31 +42,40 @@ def run_single(
         demo_seed: of the demo market; None = no market.
         bare: leave a new exchange empty.
         log: where the output goes, of a start in the background.
+        with_services: also run the default services.
     """
     from exchange.config.node_config import NodeConfig
     from exchange.node.composition import serve
 
     set_up_logging(log)
+    services = ServiceProcess(data, environment(), enabled=with_services)
     tasks: list[asyncio.Task[None]] = []
 
     def on_started(node: AnyNode) -> None:
         move_in(log, data)
-        ready = _make_ready(data, node.endpoint, demo_seed=demo_seed, bare=bare)
+        ready = _make_ready(data, node.endpoint, services, demo_seed=demo_seed, bare=bare)
         tasks.append(asyncio.get_running_loop().create_task(ready, name="up"))
         tasks[0].add_done_callback(tell_failure)
 
-    code = serve(NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}"), on_started)
+    code = serve(
+        NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}"),
+        on_started,
+        before_stop=services.stop,
+    )
     if tasks:
         forget_endpoint(data)
     return code
 
 
-async def _make_ready(data: Path, endpoint: str, *, demo_seed: int | None, bare: bool) -> None:
+async def _make_ready(
+    data: Path, endpoint: str, services: ServiceProcess, *, demo_seed: int | None, bare: bool
+) -> None:
     await give_demo(endpoint, bare=bare)
+    await services.start(endpoint)
     write_endpoint(data, endpoint)
     click.echo(
         f"the exchange serves gRPC at {endpoint} (data {data}, pid {os.getpid()})\n"
-        f"{try_this(endpoint, data)}"
+        f"{services_notice(data)}{try_this(endpoint, data)}"
         f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
     )
     await run_demo(endpoint, demo_seed, click.echo)

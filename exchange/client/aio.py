@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Self
 
+from exchange.client.access_calls import AccessCalls
 from exchange.client.asset_calls import AssetCalls
 from exchange.client.auction_calls import AuctionCalls
 from exchange.client.cluster_calls import ClusterCalls
@@ -13,9 +14,11 @@ from exchange.client.market_data_calls import MarketDataCalls
 from exchange.client.order_calls import OrderCalls
 from exchange.client.record_calls import RecordCalls
 from exchange.client.risk_calls import RiskCalls
+from exchange.client.service_calls import ServiceCalls
 
 
 class AsyncClient(
+    AccessCalls,
     OrderCalls,
     MarketDataCalls,
     AuctionCalls,
@@ -25,6 +28,7 @@ class AsyncClient(
     RecordCalls,
     LedgerCalls,
     ClusterCalls,
+    ServiceCalls,
 ):
     """A client of the exchange for asyncio. Arguments: see `exchange.client.caller.Caller`.
 

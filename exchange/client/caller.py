@@ -6,9 +6,10 @@ A call waits for a connection first, which distinguishes "never sent" from "outc
 from __future__ import annotations
 
 import asyncio
+import copy
 import random
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
 
 import grpc
 
@@ -134,12 +135,17 @@ class Caller:
         self._qty_decimals: dict[str, tuple[float, int]] = {}
         service = MARKET_DATA_SERVICE if followers else ORDER_SERVICE
         # The channels belong to the event loop that runs now.
-        self._route = route = Route(
+        route = Route(
             self.endpoints, tls, service if serving_only else "", keeps_inside=keeps_inside
         )
         self._has_tls = tls is not None
         self._is_open = True
         self._turns = asyncio.Semaphore(CALLS_AT_ONCE)
+        self._is_view = False
+        self._use(route)
+
+    def _use(self, route: Route) -> None:
+        self._route = route
         self._orders: OrderServiceAsyncStub = route.stub("orders")
         self._market_data: MarketDataServiceAsyncStub = route.stub("market_data")
         self._reference_data: ReferenceDataServiceAsyncStub = route.stub("reference_data")
@@ -157,7 +163,31 @@ class Caller:
         Who waits for an answer gets OutcomeUnknownError, or UnavailableError if it was no command.
         """
         self._is_open = False
-        await self._route.close()
+        if not self._is_view:
+            await self._route.close()
+
+    @property
+    def metadata(self) -> Metadata:
+        """The gRPC metadata of every call, credentials included."""
+        return self._metadata
+
+    @metadata.setter
+    def metadata(self, metadata: Metadata) -> None:
+        self._metadata = metadata
+
+    def view(self, *metadata: tuple[str, str]) -> Self:
+        """A client that adds metadata and shares this one's connection. It needs no closing."""
+        view = copy.copy(self)
+        view.metadata += metadata
+        view._is_view, view._turns = True, asyncio.Semaphore(CALLS_AT_ONCE)  # noqa: SLF001
+        return view
+
+    def redirected(self, endpoints: Sequence[str]) -> Self:
+        """A view that calls other servers, such as the copies of a service."""
+        view = self.view()
+        view.endpoints = parse_endpoints(endpoints)
+        view._use(self._route.to(view.endpoints))  # noqa: SLF001
+        return view
 
     @property
     def line(self) -> Line:

@@ -86,10 +86,16 @@ class Line:
     def __init__(self, channel: grpc.aio.Channel, *, is_direct: bool) -> None:
         self.channel = channel
         self.is_direct = is_direct
-        self.stubs: dict[str, Any] = {name: stub(channel) for name, stub in STUBS.items()}
+        self._stubs: dict[str | type, Any] = {}
         self._calls = 0
         self._is_left = False
         self._closing: asyncio.Task[None] | None = None
+
+    def stub(self, name: str | type) -> Any:
+        """The stub of a name in STUBS, or of a generated stub class."""
+        if name not in self._stubs:
+            self._stubs[name] = (STUBS[name] if isinstance(name, str) else name)(self.channel)
+        return self._stubs[name]
 
     def hold(self, call: Any) -> None:
         """Stay open until `call` has ended."""
@@ -138,14 +144,25 @@ class Route:
         self._lines: list[Line] = []
         self._target = target_of(endpoints)
         self._resolving: asyncio.Task[None] | None = None
+        self._others: dict[tuple[str, ...], Route] = {}
         self.current = self._home()
+
+    def to(self, endpoints: tuple[str, ...]) -> Route:
+        """A route to other servers with the same TLS settings. It closes with this one."""
+        if self._keeps_inside and (outside := first_outside(endpoints)):
+            raise ValueError(f"{outside} is another machine; a token is sent there only with TLS")
+        if endpoints not in self._others:
+            self._others[endpoints] = Route(
+                endpoints, self._tls, "", keeps_inside=self._keeps_inside
+            )
+        return self._others[endpoints]
 
     @property
     def has_choice(self) -> bool:
         """Whether another node can be asked when one does not answer."""
         return len(self._endpoints) > 1
 
-    def stub(self, name: str) -> Any:
+    def stub(self, name: str | type) -> Any:
         """A stub whose every call goes over the line that is current then."""
         return cast("Any", _Following(self, name))
 
@@ -244,6 +261,7 @@ class Route:
             self._resolving.cancel()
         lines, self._lines = self._lines, []
         await asyncio.gather(*(line.channel.close() for line in lines))
+        await asyncio.gather(*(route.close() for route in self._others.values()))
 
     @staticmethod
     def _leads_nowhere(fault: Fault) -> bool:
@@ -298,14 +316,14 @@ async def _ask(channel: grpc.aio.Channel, *, waits: bool) -> str:
 class _Following:
     """Looks like a stub; each method is that of the current line's stub."""
 
-    def __init__(self, route: Route, name: str) -> None:
+    def __init__(self, route: Route, name: str | type) -> None:
         self._route = route
         self._name = name
 
     def __getattr__(self, method: str) -> Any:
         def call(*args: Any, **options: Any) -> Any:
             line = self._route.current
-            begun = getattr(line.stubs[self._name], method)(*args, **options)
+            begun = getattr(line.stub(self._name), method)(*args, **options)
             line.hold(begun)
             return begun
 

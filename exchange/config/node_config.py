@@ -38,10 +38,16 @@ class AuthConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `open`: callers name their member in metadata and are believed; loopback only. `token`: bearer
     tokens from `token_file`. With `tls.client_ca_file` a client certificate names its principal.
+    API keys work in every mode.
+
+    Attributes:
+        secrets_key_file: encrypts API secrets; the same on all data nodes. Default: `secrets.key`
+            beside the cluster's CA certificate, or in the data directory of a single node.
     """
 
     mode: Literal["open", "token"] = "open"
     token_file: str = ""
+    secrets_key_file: str = ""
 
 
 class TlsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -240,7 +246,7 @@ def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
         cluster = msgspec.structs.replace(cluster, tls=links)
     return msgspec.structs.replace(
         placed(config, "data_dir"),
-        auth=placed(config.auth, "token_file"),
+        auth=placed(config.auth, "token_file", "secrets_key_file"),
         tls=placed(config.tls, *TlsConfig.__struct_fields__),
         cluster=cluster,
         chaos=placed(config.chaos, "clock_offset_file"),

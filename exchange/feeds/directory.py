@@ -10,6 +10,7 @@ from bisect import insort
 from collections.abc import Sequence
 
 from exchange.engine.port import Engine
+from exchange.feeds.records import Record, Records
 from exchange.model.batch import EventBatch
 from exchange.model.enums import Phase
 from exchange.model.event import (
@@ -21,14 +22,18 @@ from exchange.model.event import (
 )
 from exchange.model.event_scan import kinds_of
 from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.record_store import RecordChanged
 
-_TOLD = kinds_of(InstrumentChanged, MemberChanged, AccountChanged, PhaseChanged, KillSwitchChanged)
+DIRECTORY_KINDS = kinds_of(
+    RecordChanged, InstrumentChanged, MemberChanged, AccountChanged, PhaseChanged, KillSwitchChanged
+)
 
 
 class Directory:
     """Who and what exists, as of the newest batch. Event loop thread only."""
 
     def __init__(self) -> None:
+        self.records = Records()
         self._instruments: dict[int, Instrument] = {}
         self._phases: dict[int, int] = {}
         self._members: dict[int, Member] = {}
@@ -51,10 +56,12 @@ class Directory:
         for account in engine.accounts():
             self._put_account(account)
         self._kill_switches = {(k.scope, k.target_id) for k in engine.kill_switches()}
+        for record in engine.records():
+            self.records.put(record.namespace, record.key, Record(record.value, record.version))
 
     def on_batch(self, batch: EventBatch) -> None:
         """Fold one batch."""
-        for _, _, event in batch.of_kinds(_TOLD):
+        for _, _, event in batch.of_kinds(DIRECTORY_KINDS):
             match event:
                 case InstrumentChanged(instrument=instrument):
                     self._put_instrument(instrument)
@@ -68,6 +75,9 @@ class Directory:
                     self._kill_switches.add((scope, target_id))
                 case KillSwitchChanged(scope=scope, target_id=target_id):
                     self._kill_switches.discard((scope, target_id))
+                case RecordChanged(deleted=deleted, record=record):
+                    value = None if deleted else Record(record.value, record.version)
+                    self.records.put(record.namespace, record.key, value)
                 case _:
                     pass
 

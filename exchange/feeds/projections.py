@@ -12,6 +12,7 @@ from exchange.engine.port import Engine
 from exchange.feeds.account_history import AccountHistory
 from exchange.feeds.cadence import Cadence
 from exchange.feeds.directory import Directory
+from exchange.feeds.event_feed import EventFeed
 from exchange.feeds.executions import ExecutionFeed
 from exchange.feeds.history import History
 from exchange.feeds.indications import IndicationFeed
@@ -38,7 +39,9 @@ class Projections:
         self.trades = TradeFeed(history, self.turns)
         self.indications = IndicationFeed()
         self.account_history = AccountHistory(history, self.turns)
+        self.events = EventFeed()
         self._live = (
+            self.events,
             self.books,
             self.trading_status,
             self.executions,
@@ -58,6 +61,7 @@ class Projections:
         self.statistics.on_batch(batch)
         self.trading_status.on_batch(batch)
         self.history.on_batch(batch)
+        self.events.notify()
         self.executions.on_batch(batch)
         self.trades.on_batch(batch)
         self.indications.on_batch(batch)

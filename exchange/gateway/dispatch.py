@@ -27,10 +27,13 @@ from google.protobuf.message_factory import GetMessageClass
 from grpc import StatusCode, aio
 
 from exchange.errors import InvariantViolation, NotServing, Overloaded
-from exchange.gateway.access.auth import Authenticator
+from exchange.gateway.access.access_log import ORIGIN, AccessLog, Origin
+from exchange.gateway.access.auth import PEER_KEY, Authenticator
 from exchange.gateway.access.callers import Caller, Callers
-from exchange.gateway.access.open_streams import OpenStreams
+from exchange.gateway.access.open_streams import OpenStreams, metadata_of
+from exchange.gateway.access.permissions import GRANTS, OPERATE, Permission, denied, require
 from exchange.gateway.access.principal import NOBODY
+from exchange.gateway.access.rpc_rules import permission_of
 from exchange.gateway.call import Call
 from exchange.gateway.metrics import CallMetrics, MethodMetrics
 from exchange.gateway.session.request_stream import RequestStream
@@ -50,6 +53,10 @@ REQUEST_ID_CHARS_MAX = 128
 QUERIES = ("Get", "List")
 """How the names of methods begin that change nothing."""
 
+REFUSALS = frozenset({StatusCode.UNAUTHENTICATED, StatusCode.PERMISSION_DENIED})
+ACTIONS = {one for one, (scope, _) in GRANTS.items() if scope == OPERATE} - {Permission.SERVICE}
+"""Permissions whose every use is audited."""
+
 Context = aio.ServicerContext[Any, Any]
 
 
@@ -62,6 +69,7 @@ class Rpc(NamedTuple):
     is_operator_call: bool
     is_query: bool
     guard: Callable[[], None]
+    permission: Permission | None
 
 
 class Dispatcher:
@@ -73,6 +81,7 @@ class Dispatcher:
         shutdown: set when the server stops; new calls are then refused.
         callers: who has how many calls open.
         deadline_s_max: the longest a unary call may take, seconds.
+        access_log: gets refusals, actions and the origin of commands.
         fail: stops the node; for an invariant that a call saw broken.
         message_bytes_max: of one request; the transport's own bound is wider, so that this one
             answers with a name.
@@ -88,6 +97,7 @@ class Dispatcher:
         shutdown: Shutdown,
         callers: Callers,
         *,
+        access_log: AccessLog,
         fail: Callable[[BaseException], None],
         deadline_s_max: float,
         message_bytes_max: int,
@@ -97,6 +107,7 @@ class Dispatcher:
         self._metrics = metrics
         self._shutdown = shutdown
         self._callers = callers
+        self._access_log = access_log
         self._fail = fail
         self._deadline_s_max = deadline_s_max
         self._message_bytes_max = message_bytes_max
@@ -119,7 +130,15 @@ class Dispatcher:
             metrics = self._metrics.method(_kind_of(method), service.full_name, method.name)
             request_class = GetMessageClass(method.input_type)
             is_query = method.name.startswith(QUERIES)
-            rpc = Rpc(method.full_name, request_class, metrics, for_operators, is_query, guard)
+            rpc = Rpc(
+                method.full_name,
+                request_class,
+                metrics,
+                for_operators,
+                is_query,
+                guard,
+                permission_of(method),
+            )
             handlers[method.name] = self._bind(
                 rpc, _kind_of(method), getattr(servicer, method.name)
             )
@@ -155,6 +174,8 @@ class Dispatcher:
                 async with asyncio.timeout(self._deadline_s(context)), turn:
                     response = await behaviour(request, call)
                 code = StatusCode.OK
+                if rpc.permission in ACTIONS and (origin := ORIGIN.get()):
+                    origin.record("action")
                 return response.SerializeToString()
             except Exception as error:  # outermost: every error becomes a status, here and once
                 told = self._told(rpc, error)
@@ -229,16 +250,22 @@ class Dispatcher:
         return handle
 
     def _admit(self, rpc: Rpc, context: Context) -> tuple[Call, Caller]:
-        metadata = dict(context.invocation_metadata() or ())
+        metadata = metadata_of(context)
         request_id = metadata.get(REQUEST_ID_KEY)
         if request_id:
             context.set_trailing_metadata(((REQUEST_ID_KEY, request_id[:REQUEST_ID_CHARS_MAX]),))
         if self._shutdown.begun:
             raise NotServing("STOPPING", "this node is stopping; another one, or this one later")
+        address = str(metadata[PEER_KEY])
+        ORIGIN.set(Origin(self._access_log, NOBODY, address, rpc.name))
         principal = self._authenticator.principal(
             metadata, context.auth_context() or {}, is_operator_call=rpc.is_operator_call
         )
+        ORIGIN.set(Origin(self._access_log, principal, address, rpc.name))
         rpc.guard()
+        if rpc.permission is None:
+            raise denied(f"{rpc.name} has no rule in exchange/gateway/access/rpc_rules.py")
+        require(principal, rpc.permission)
         return Call(principal, self._shutdown), self._callers.enter(principal, context.peer)
 
     def _leave(self, caller: Caller | None) -> None:
@@ -248,6 +275,8 @@ class Dispatcher:
 
     def _told(self, rpc: Rpc, error: Exception) -> Answer:
         told = answer(error)
+        if told.code in REFUSALS and (origin := ORIGIN.get()):
+            origin.record("refusal", f"{told.reason}: {told.message}")
         if told.code is StatusCode.INTERNAL:
             log.error("%s failed", rpc.name, exc_info=error)
         if isinstance(error, InvariantViolation):

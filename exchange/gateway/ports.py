@@ -166,6 +166,13 @@ class Core(StatusCore, Protocol):
     def feeds(self) -> Projections:
         """Books, trades, executions: all that is made from events to be seen."""
 
+    @property
+    def role(self) -> str:
+        """primary, standby, dr, joining, fenced or stopped."""
+
+    def refuse_commands(self) -> None:
+        """Raise NotServing unless this node takes commands now."""
+
     async def submit(self, body: bytes, count: int, *, owner: int = 0) -> Outcome:
         """Put `count` command records (concatenated in `body`) into one entry; wait for it.
 

@@ -19,6 +19,7 @@ from grpc_reflection.v1alpha import reflection_pb2_grpc
 from prometheus_client import REGISTRY, CollectorRegistry
 
 from exchange.api.v1 import (
+    access_service_pb2,
     admin_service_pb2,
     asset_service_pb2,
     cluster_service_pb2,
@@ -29,11 +30,11 @@ from exchange.api.v1 import (
     record_service_pb2,
     reference_data_service_pb2,
     risk_service_pb2,
+    runtime_service_pb2,
 )
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
-from exchange.gateway.access.auth import TokenAuthenticator
 from exchange.gateway.access.callers import Callers
 from exchange.gateway.access.credentials import Credentials
 from exchange.gateway.access.open_files import connections_max
@@ -44,10 +45,12 @@ from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import call_metrics
 from exchange.gateway.ports import Core, StatusCore
 from exchange.gateway.reflection_service import ReflectionService
+from exchange.gateway.services.access_servicer import AccessServicer
 from exchange.gateway.services.admin_servicer import AdminServicer
 from exchange.gateway.services.asset_servicer import AssetServicer
 from exchange.gateway.services.cluster_servicer import ClusterServicer
 from exchange.gateway.services.dark_servicer import DarkServicer
+from exchange.gateway.services.event_servicer import EventServicer
 from exchange.gateway.services.ledger_servicer import LedgerServicer
 from exchange.gateway.services.live_reader import HEARTBEAT_S
 from exchange.gateway.services.market_data_servicer import MarketDataServicer
@@ -55,6 +58,7 @@ from exchange.gateway.services.order_servicer import OrderServicer, SessionBound
 from exchange.gateway.services.record_servicer import RecordServicer
 from exchange.gateway.services.reference_data_servicer import ReferenceDataServicer
 from exchange.gateway.services.risk_servicer import RiskServicer
+from exchange.gateway.services.runtime_servicer import RuntimeServicer
 from exchange.gateway.session.codec_choice import build_codec
 from exchange.gateway.session.order_codec import OrderCodec
 from exchange.gateway.shutdown import Shutdown
@@ -93,7 +97,9 @@ MARKET_MODULES: tuple[Any, ...] = (
     order_service_pb2,
     market_data_service_pb2,
     reference_data_service_pb2,
+    access_service_pb2,
     admin_service_pb2,
+    runtime_service_pb2,
     risk_service_pb2,
     dark_service_pb2,
     asset_service_pb2,
@@ -160,9 +166,9 @@ class GatewayServer:
         callers = Callers(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
         self._health = HealthService(callers)
         doors = []
-        if _has_strangers(config) and isinstance(authenticator, TokenAuthenticator):
-            doors.append(build_door(authenticator.is_known, limits))
-        self._server = build_server(_options(config), doors)
+        if _has_strangers(config):
+            doors.append(build_door(self._credentials.keys.is_known, limits))
+        self._server = build_server(server_options(config), doors)
         self._fail = core.fail
         self._watch: asyncio.Task[None] | None = None
         dispatcher = Dispatcher(
@@ -170,16 +176,19 @@ class GatewayServer:
             call_metrics(registry),
             self._shutdown,
             callers,
+            access_log=self._credentials.access_log,
             fail=core.fail,
             deadline_s_max=limits.deadline_s_max,
             message_bytes_max=limits.message_bytes,
         )
+        self._streams = dispatcher.streams
         self._credentials.on_change = dispatcher.streams.ask_again
         status = ClusterServicer(core, authenticator.mode, cluster)
         self._services: tuple[Bound, ...] = (_status_service(status),)
         self._market = None if only_status else cast("Core", core)
         if self._market is not None:
             self._services += _market_services(self._market, self._codec, config, heartbeat_s)
+            self._services += _access_services(self._market, self._credentials, heartbeat_s)
         else:
             self._services += _refused_services()
         for bound in self._services:
@@ -210,6 +219,7 @@ class GatewayServer:
     def look_at_files(self, set_alarm: Callable[[str, str], None]) -> None:
         """Take over changed credentials; tell by name what is wrong. Every few seconds."""
         self._credentials.look(set_alarm)
+        self._streams.ask_again(self._credentials.keys.identities.is_stale)
 
     async def start(self) -> None:
         """Listen, serve and say so. Raises OperatorFault naming the address if it is taken."""
@@ -305,6 +315,19 @@ def _market_services(
     )
 
 
+def _access_services(core: Core, credentials: Credentials, heartbeat_s: float) -> tuple[Bound, ...]:
+    credentials.keys.use(core.directory.records)
+    access = AccessServicer(core, credentials.secret_box)
+    events = EventServicer(core, credentials.access_log, heartbeat_s=heartbeat_s)
+    runtime = RuntimeServicer(core, credentials)
+    trading, reading = Audience.TRADING, Audience.READING
+    return (
+        Bound(_service(access_service_pb2, "AccessService"), access, trading, for_operators=True),
+        Bound(_service(runtime_service_pb2, "EventService"), events, reading),
+        Bound(_service(runtime_service_pb2, "RuntimeService"), runtime, reading),
+    )
+
+
 def _refused_services() -> tuple[Bound, ...]:
     """The services of a market on a node without one: the guard of each call refuses it."""
     found = [
@@ -339,7 +362,8 @@ def _connection_calls(config: NodeConfig) -> int:
     return limits.connection_calls if _has_strangers(config) else TRANSPORT_FACTOR * limits.calls
 
 
-def _options(config: NodeConfig) -> list[tuple[str, int]]:
+def server_options(config: NodeConfig) -> list[tuple[str, int]]:
+    """The transport's limits and keepalive settings."""
     return [
         ("grpc.so_reuseport", 0),  # a port that is taken is refused, not shared
         ("grpc.max_allowed_incoming_connections", connections_max()),

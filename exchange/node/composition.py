@@ -20,7 +20,7 @@ import signal
 import socket
 import sys
 import traceback
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import uvloop
@@ -210,7 +210,10 @@ def build_node(
 
 
 async def _serve(
-    config: NodeConfig, on_started: Callable[[AnyNode], None] | None, source: Path | None
+    config: NodeConfig,
+    on_started: Callable[[AnyNode], None] | None,
+    source: Path | None,
+    before_stop: Callable[[], Awaitable[None]] | None,
 ) -> None:
     refuse_busy_port(*config.listen_address())
     node = build_node(config)
@@ -235,6 +238,8 @@ async def _serve(
             await stop.wait()
             if following is not None:
                 following.cancel()
+        if before_stop is not None:
+            await before_stop()
     finally:
         await node.stop()
     log.info("node %s has stopped in good order", config.node_name)
@@ -245,11 +250,13 @@ def serve(
     on_started: Callable[[AnyNode], None] | None = None,
     *,
     source: Path | None = None,
+    before_stop: Callable[[], Awaitable[None]] | None = None,
 ) -> int:
     """Run a node until SIGINT or SIGTERM; the exit status of the process.
 
     Args:
         on_started: called once on the event loop thread when the node serves.
+        before_stop: awaited after the signal, while the node still serves.
         source: the configuration file; a cluster node follows changes of the node list in it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
@@ -257,7 +264,7 @@ def serve(
     keep_memory()
     raise_open_files()
     try:
-        uvloop.run(_serve(config, on_started, source))
+        uvloop.run(_serve(config, on_started, source, before_stop))
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
         return EXIT_REFUSED

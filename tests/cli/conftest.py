@@ -40,7 +40,9 @@ class Up:
 @contextmanager
 def running(data: Path) -> Iterator[Up]:
     """A new exchange of one node, with the instruments and members of `make run`."""
-    done = exchange("up", "--detach", "--single", "--port", "0", "--data", str(data))
+    done = exchange(
+        "up", "--detach", "--no-services", "--single", "--port", "0", "--data", str(data)
+    )
     assert done.returncode == 0, done.stderr
     yield Up(data)
     down = exchange("down", "--data", str(data))

@@ -29,7 +29,17 @@ def data(tmp_path: Path) -> Iterator[Path]:
 
 
 def up(data: Path, *arguments: str) -> Up:
-    done = exchange("up", "--detach", "--port", "0", "--data", str(data), *arguments, timeout=120)
+    done = exchange(
+        "up",
+        "--detach",
+        "--no-services",
+        "--port",
+        "0",
+        "--data",
+        str(data),
+        *arguments,
+        timeout=120,
+    )
     assert done.returncode == 0, done.stderr
     return Up(data)
 
@@ -143,7 +153,7 @@ def test_a_cluster_that_waits_for_an_operator_starts_and_says_so(data: Path) -> 
     exctl("cluster", "mode", "pause", *why)
     exctl("cluster", "fence", "n2", "--yes", *why)
     exchange("down", "--data", str(data))
-    started = exchange("up", "--detach", "--data", str(data), timeout=120)
+    started = exchange("up", "--detach", "--no-services", "--data", str(data), timeout=120)
     assert started.returncode == 0, started.stderr
     assert "IT TAKES NO ORDERS YET" in started.stderr
     exctl("cluster", "degrade", "--accept-single-copy", "--yes", *why)
@@ -158,7 +168,7 @@ def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data
     content[len(content) // 2] ^= 1
     register.write_bytes(content)
 
-    started = exchange("up", "--detach", "--data", str(data), timeout=120)
+    started = exchange("up", "--detach", "--no-services", "--data", str(data), timeout=120)
     assert started.returncode == 0, started.stderr
     assert "n1 IS NOT RUNNING" in started.stderr
     exctl = Exctl(Up(data).endpoint)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 from pathlib import Path
 
 import click
@@ -10,6 +11,7 @@ import click
 from cli.framework import exit_codes
 from cli.framework.params import Whole
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
+from cli.local.service_process import services_notice
 from storage.marker import MARKER_FILE
 
 
@@ -33,6 +35,7 @@ from storage.marker import MARKER_FILE
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Seed of --demo.")
 @click.option("--no-demo-setup", is_flag=True, help="Leave a new exchange empty.")
+@click.option("--no-services", is_flag=True, help="Start only the nodes.")
 @click.option("--detached-log", type=click.Path(path_type=Path), hidden=True)
 def up_command(
     data: Path,
@@ -42,13 +45,15 @@ def up_command(
     demo: bool,
     seed: int,
     no_demo_setup: bool,
+    no_services: bool,
     detached_log: Path | None,
 ) -> None:
     """Start the exchange on this machine: primary, hot standby, arbiter and dr node.
 
     Each runs as a process with its files in DATA/nodes. A node killed by a signal restarts after
     2 s; one that exits by itself stays down, and its node.log says why.
-    With --single it is one node in one process.
+    With --single it is one node in one process. The default services (`exchange service list`) run
+    in one more process. They read DATA/services.toml, and list endpoints in DATA/services.json.
 
     A new exchange gets a few instruments (ABC, XYZ, BTC-USD) and members (alice, bob, mm1, mm2),
     with trading open. It serves until Ctrl-C. If an exchange already runs on the data directory,
@@ -64,6 +69,7 @@ def up_command(
     if already is not None:
         where = already.endpoint or "not serving yet"
         click.echo(f"already running: {where} (pid {already.pid}, data {data})")
+        click.echo(services_notice(data), nl=False)
         sys.exit(_start_stopped(data) if already.endpoint else exit_codes.OK)
     if demo and no_demo_setup:
         raise click.UsageError("--demo trades the demo instruments; leave --no-demo-setup out")
@@ -75,7 +81,9 @@ def up_command(
         options += ["--port", str(port)]
         options += ["--demo", "--seed", str(seed)] if demo else []
         options += ["--no-demo-setup"] if no_demo_setup else []
+        options += ["--no-services"] if no_services else []
         code = run_detached(data, options, is_new=not _is_made(data))
+        click.echo(services_notice(data), nl=False)
         if code == exit_codes.OK and not single:
             from cli.local.up_cluster import tell_pause, tell_stopped
 
@@ -84,14 +92,12 @@ def up_command(
             if started is not None:
                 tell_pause(started.endpoint)
         sys.exit(code)
-    demo_seed = seed if demo else None
-    if single:
-        from cli.local.up_single import run_single
-
-        sys.exit(run_single(data, port, demo_seed=demo_seed, bare=no_demo_setup, log=detached_log))
     from cli.local.up_cluster import run_cluster
+    from cli.local.up_single import run_single
 
-    sys.exit(run_cluster(data, port, demo_seed=demo_seed, bare=no_demo_setup, log=detached_log))
+    run = partial(run_single if single else run_cluster, with_services=not no_services)
+    demo_seed = seed if demo else None
+    sys.exit(run(data, port, demo_seed=demo_seed, bare=no_demo_setup, log=detached_log))
 
 
 def _start_stopped(data: Path) -> int:

@@ -25,6 +25,7 @@ import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Literal, Protocol
+from urllib.parse import unquote
 
 import msgspec
 
@@ -36,6 +37,9 @@ from exchange.model.instrument import NAME_PATTERN
 MEMBER_KEY = "lockstep-member"
 OPERATOR_KEY = "lockstep-operator"
 AUTHORIZATION_KEY = "authorization"
+PEER_KEY = ":peer"
+"""The caller's IP address, which the server adds to the metadata."""
+
 LOCAL_OPERATOR = "local"
 BEARER = "bearer "
 TOKEN_BYTES_MAX = 4096
@@ -102,9 +106,9 @@ class CertificateAuthenticator:
                 role, colon, name = raw.decode("utf-8", "replace").partition(":")
                 if colon and NAME_PATTERN.fullmatch(name):
                     if role == "member":
-                        return _as_named(Principal(member=name), metadata)
+                        return as_named(Principal(member=name), metadata)
                     if role == "operator":
-                        return _as_named(Principal(operator=name), metadata)
+                        return as_named(Principal(operator=name), metadata)
         return NOBODY
 
 
@@ -125,10 +129,12 @@ class TokenAuthenticator:
     def learn(self, rows: Sequence[TokenRow]) -> None:
         """These are the known tokens from now on."""
         self._rows = {bytes.fromhex(row.sha256): row for row in rows}
+        self.rows = rows
+        self.version = hashlib.sha256(msgspec.json.encode(rows)).hexdigest()
 
     def is_known(self, metadata: Metadata) -> bool:
         """Whether a call carries a known token."""
-        return self._row(metadata.get(AUTHORIZATION_KEY, "")) is not None
+        return self._row(metadata) is not None
 
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
@@ -139,23 +145,34 @@ class TokenAuthenticator:
             if self._fallback is None:
                 return NOBODY
             return self._fallback.principal(metadata, peer, is_operator_call=is_operator_call)
-        found = self._row(value)
+        found = self._row(metadata)
         if found is None:
             raise ClientFault(
                 "INVALID_TOKEN", "the bearer token is not known here; ask an operator for one"
             )
         if found.role == "member":
-            return _as_named(Principal(member=found.name), metadata)
-        return _as_named(Principal(operator=found.name), metadata)
+            return as_named(Principal(member=found.name), metadata)
+        return as_named(Principal(operator=found.name), metadata)
 
     # The time that a dict needs tells nothing of the hashes in it: it finds them by another hash,
     # which is keyed anew for each process.
-    def _row(self, value: str | bytes) -> TokenRow | None:
-        text = value if isinstance(value, str) else value.decode("utf-8", "replace")
-        token = text[len(BEARER) :].strip().encode("utf-8", "replace")
-        if text[: len(BEARER)].lower() != BEARER or not 0 < len(token) <= TOKEN_BYTES_MAX:
+    def _row(self, metadata: Metadata) -> TokenRow | None:
+        token = bearer_token(metadata).encode("utf-8", "replace")
+        if not 0 < len(token) <= TOKEN_BYTES_MAX:
             return None
         return self._rows.get(hashlib.sha256(token).digest())
+
+
+def bearer_token(metadata: Metadata) -> str:
+    """The bearer token of a call; "" if it has none."""
+    value = metadata.get(AUTHORIZATION_KEY, "")
+    text = value if isinstance(value, str) else value.decode("utf-8", "replace")
+    return text[len(BEARER) :].strip() if text[: len(BEARER)].lower() == BEARER else ""
+
+
+def peer_address(peer: str) -> str:
+    """The IP address in a gRPC peer name such as ipv4:127.0.0.1:7001."""
+    return unquote(peer.partition(":")[2].rpartition(":")[0]).strip("[]")
 
 
 def read_token_file(path: Path) -> list[TokenRow]:
@@ -191,7 +208,7 @@ def build_authenticator(mode: str, token_file: str, *, has_client_ca: bool) -> A
     return certificates or OpenAuthenticator()
 
 
-def _as_named(proven: Principal, metadata: Metadata) -> Principal:
+def as_named(proven: Principal, metadata: Metadata) -> Principal:
     """`proven`, unless the call names another one of its kind. Raises ClientFault."""
     for key, name in ((MEMBER_KEY, proven.member), (OPERATOR_KEY, proven.operator)):
         if name and metadata.get(key, name) not in {name, ""}:

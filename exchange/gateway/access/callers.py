@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from exchange.errors import Overloaded
-from exchange.gateway.access.principal import NOBODY, Principal
+from exchange.gateway.access.principal import Principal
 
 QUERIES_AT_ONCE = 4
 """Queries stand in one line for the engine and the disk: so nobody is behind more of a caller's."""
@@ -36,7 +36,7 @@ class Caller:
 
     def __init__(self, name: str, principal: Principal) -> None:
         self.name = name
-        self.is_nobody = principal == NOBODY
+        self.is_nobody = not principal.name
         self.calls = 0
         self.turns = asyncio.Semaphore(QUERIES_AT_ONCE)
         self._is_operator = bool(principal.operator)
@@ -77,7 +77,7 @@ class Callers:
         `peer` tells the caller's address as gRPC does: whoever gives no name is known by his host.
         """
         name = _name(principal, peer)
-        is_nobody = principal == NOBODY
+        is_nobody = not principal.name
         taken = self._calls + (self._nobodies_calls if is_nobody else 0)
         if taken >= self._calls_max and not principal.operator:
             raise _refused(
@@ -106,7 +106,7 @@ def _name(principal: Principal, peer: Callable[[], str]) -> str:
         return f"member {principal.member}"
     if principal.operator:
         return f"operator {principal.operator}"
-    return f"host {peer().rpartition(':')[0]}"
+    return f"host {principal.address or peer().rpartition(':')[0]}"
 
 
 def _refused(why: str) -> Overloaded:

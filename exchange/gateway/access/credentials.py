@@ -15,7 +15,10 @@ from pathlib import Path
 import grpc
 
 from exchange.config.node_config import NodeConfig
+from exchange.gateway.access.access_log import AccessLog
 from exchange.gateway.access.auth import Authenticator, TokenAuthenticator, build_authenticator
+from exchange.gateway.access.key_auth import KeyAuthenticator
+from exchange.gateway.access.sealed_secrets import SecretBox
 from exchange.gateway.access.served_certificates import ServedCertificates
 from exchange.gateway.access.token_watch import TokenWatch
 
@@ -37,11 +40,15 @@ class Credentials:
         self._alarms: dict[str, Callable[[float], str]] = {}
         if self._served is not None:
             self._alarms["api-certificate"] = self._served.alarm
-        self.authenticator: Authenticator = build_authenticator(
+        configured = build_authenticator(
             auth.mode, auth.token_file, has_client_ca=bool(tls.client_ca_file)
         )
-        if isinstance(self.authenticator, TokenAuthenticator):
-            tokens = TokenWatch(Path(auth.token_file), self.authenticator, self._changed)
+        self.keys = KeyAuthenticator(configured)
+        self.authenticator: Authenticator = self.keys
+        self.secret_box = SecretBox(config)
+        self.access_log = AccessLog()
+        if isinstance(configured, TokenAuthenticator):
+            tokens = TokenWatch(Path(auth.token_file), configured, self._changed)
             self._alarms["api-tokens"] = lambda _now_s: tokens.alarm()
         if tls.client_crl_file:
             from exchange.gateway.access import revocations  # noqa: PLC0415 - 10 MB that few need

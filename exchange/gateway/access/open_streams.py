@@ -15,13 +15,20 @@ from typing import Any
 from grpc import aio
 
 from exchange.errors import ClientFault
-from exchange.gateway.access.auth import Authenticator
+from exchange.gateway.access.auth import PEER_KEY, Authenticator, Metadata, peer_address
 from exchange.gateway.access.principal import Principal
 from exchange.gateway.translate.status import Answer, answer
 
 log = logging.getLogger("lockstep.gateway")
 
 Context = aio.ServicerContext[Any, Any]
+
+
+def metadata_of(context: Context) -> Metadata:
+    """The metadata of a call, with the caller's address."""
+    metadata = dict(context.invocation_metadata() or ())
+    metadata[PEER_KEY] = peer_address(context.peer())
+    return metadata
 
 
 class _Stream:
@@ -64,9 +71,10 @@ class OpenStreams:
         finally:
             self._streams.discard(stream)
 
-    def ask_again(self) -> None:
+    def ask_again(self, suspect: Callable[[Principal], bool] = lambda _: True) -> None:
         """End the streams whose callers are known no more, or are others now."""
-        self._begin(self._ask(list(self._streams)))
+        if streams := [stream for stream in self._streams if suspect(stream.principal)]:
+            self._begin(self._ask(streams))
 
     # Each stream in a turn of its own: there may be thousands, and the market goes on.
     async def _ask(self, streams: list[_Stream]) -> None:
@@ -81,7 +89,7 @@ class OpenStreams:
         context = stream.context
         try:
             found = self._authenticator.principal(
-                dict(context.invocation_metadata() or ()),
+                metadata_of(context),
                 context.auth_context() or {},
                 is_operator_call=stream.is_operator_call,
             )

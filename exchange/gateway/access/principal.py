@@ -15,11 +15,44 @@ EVERY_MEMBER = 0
 """`member_id` of a read that is not bound to one member (operators only)."""
 
 
+ALL_SCOPES = frozenset({"read", "trade", "operate"})
+
+
 class Principal(NamedTuple):
-    """The authenticated caller: a member, an operator, both (open mode only), or nobody."""
+    """The authenticated caller: a member, an operator (any staff role), both, or nobody.
+
+    Attributes:
+        user, role: set for a user only; see `permissions.role_of`.
+        account: if set, the only account of the member that the caller may see.
+        scopes: what the API key allows, on top of the role.
+        credential: id of the API key or session.
+        address: the client's IP address, where a key or gateway vouches for it.
+        gateway: the service through which the call came.
+        lease: name and version of the lease under which that service acts.
+        is_service: the service calls for itself, not for a client.
+    """
 
     member: str = ""
     operator: str = ""
+    user: str = ""
+    role: str = ""
+    account: str = ""
+    scopes: frozenset[str] = ALL_SCOPES
+    credential: str = ""
+    address: str = ""
+    gateway: str = ""
+    lease: tuple[str, int] | None = None
+    is_service: bool = False
+
+    @property
+    def name(self) -> str:
+        """The name for logs; "" if unauthenticated."""
+        return self.user or self.operator or self.member
+
+    @property
+    def rights(self) -> tuple[str, ...]:
+        """Who the caller is, apart from how it connected."""
+        return self.member, self.operator, self.user, self.role, self.account
 
 
 NOBODY = Principal()
@@ -32,14 +65,19 @@ def member_id_of(principal: Principal, directory: Directory) -> int:
         ClientFault: NOT_AUTHENTICATED, MEMBER_REQUIRED or UNKNOWN_PRINCIPAL.
     """
     if not principal.member:
-        if principal.operator:
-            raise ClientFault(
-                "MEMBER_REQUIRED",
-                "only a member can do this; call with a member's credentials (where auth.mode is "
-                "open: `exctl ... --member NAME`, or metadata `lockstep-member: NAME`)",
-            )
-        raise _not_authenticated("a member")
+        raise member_required(principal)
     return _known_member(principal.member, directory)
+
+
+def member_required(principal: Principal) -> ClientFault:
+    """The error for a caller who is not a member."""
+    if not principal.operator:
+        return _not_authenticated("a member")
+    return ClientFault(
+        "MEMBER_REQUIRED",
+        "only a member can do this; call with a member's credentials (where auth.mode is "
+        "open: `exctl ... --member NAME`, or metadata `lockstep-member: NAME`)",
+    )
 
 
 def operator_of(principal: Principal) -> str:

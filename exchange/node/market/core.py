@@ -28,6 +28,7 @@ from exchange.errors import ExchangeError, NotLeader, NotServing, Overloaded
 from exchange.feeds.history import History
 from exchange.feeds.history_range import range_digest
 from exchange.feeds.projections import Projections
+from exchange.gateway.access.access_log import with_origin
 from exchange.gateway.ports import DigestResult, EventRange, NodeStatus, SnapshotResult
 from exchange.ledger.ledger import Ledger
 from exchange.model.batch import Outcome
@@ -274,7 +275,7 @@ class MarketCore:
         if not (self._history.is_behind and _lowers_risk(body)):
             self._history.refuse_when_behind()
         self._rates.take(owner, count, self._loop.time(), lambda: _lowers_risk(body))
-        self._committer.submit(Submission(body, count, done, failed, owner))
+        self._committer.submit(Submission(body, count, with_origin(done), failed, owner))
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
@@ -306,6 +307,10 @@ class MarketCore:
     async def create_snapshot(self) -> SnapshotResult:
         """Take and store a snapshot; one at a time, whoever asks meanwhile gets the same."""
         return await self._snapshots.create()
+
+    def refuse_commands(self) -> None:
+        """Raise NotServing unless this node takes commands now."""
+        self.leadership.refuse_commands()
 
     def refuse_reads(self) -> None:
         """Raise NotServing when what could be read here may be overtaken without a sign."""

@@ -32,7 +32,17 @@ def data(tmp_path: Path) -> Iterator[Path]:
 
 
 def up(data: Path, *arguments: str) -> Up:
-    done = exchange("up", "--detach", "--single", "--port", "0", "--data", str(data), *arguments)
+    done = exchange(
+        "up",
+        "--detach",
+        "--no-services",
+        "--single",
+        "--port",
+        "0",
+        "--data",
+        str(data),
+        *arguments,
+    )
     assert done.returncode == 0, done.stderr
     return Up(data)
 
@@ -100,7 +110,9 @@ def test_a_damaged_entry_is_named(data: Path) -> None:
 
     report = exctl.json("journal", "verify", "--data", str(data), code=5)
     dumped = exctl("journal", "dump", "--data", str(data), code=5)
-    started = exchange("up", "--detach", "--single", "--port", "0", "--data", str(data))
+    started = exchange(
+        "up", "--detach", "--no-services", "--single", "--port", "0", "--data", str(data)
+    )
 
     assert not report["ok"]
     assert any("index" in fault["key"] for fault in report["faults"])
@@ -148,7 +160,9 @@ def test_a_busy_port_is_named(data: Path) -> None:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         port = taken.getsockname()[1]
-        done = exchange("up", "--detach", "--single", "--port", str(port), "--data", str(data))
+        done = exchange(
+            "up", "--detach", "--no-services", "--single", "--port", str(port), "--data", str(data)
+        )
 
     assert done.returncode == 1
     assert f"127.0.0.1:{port}" in done.stderr
@@ -159,7 +173,9 @@ def test_a_busy_port_is_named(data: Path) -> None:
 @pytest.mark.parametrize("form", [["--single"], []], ids=["single", "cluster"])
 def test_a_foreign_directory_is_refused_and_left_alone(tmp_path: Path, form: list[str]) -> None:
     (tmp_path / "letter.txt").write_text("dear")
-    done = exchange("up", "--detach", *form, "--port", "0", "--data", str(tmp_path))
+    done = exchange(
+        "up", "--detach", "--no-services", *form, "--port", "0", "--data", str(tmp_path)
+    )
 
     assert done.returncode == 1
     assert "it is not empty" in done.stderr

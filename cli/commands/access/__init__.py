@@ -1,0 +1,1 @@
+"""Verbs for users, API keys, approvals and KYC."""

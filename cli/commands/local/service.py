@@ -1,0 +1,94 @@
+"""`exchange service`: run the services around a cluster."""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+from pathlib import Path
+
+import click
+
+from cli.commands.local.serve import LOG_FORMAT
+from cli.framework import exit_codes
+from cli.framework.verb import noun
+from cli.local.local_exchange import DEFAULT_DATA, running
+from cli.local.service_process import SERVICES_FILE
+
+service = noun("service", "Services around the cluster: run, list.")
+
+
+@service.command("list")
+def list_command() -> None:
+    """List the services of this installation.
+
+    \b
+    Examples:
+      exchange service list
+    """
+    from exchange.services.runtime.definition import load_service, service_names
+
+    for name in service_names():
+        found = load_service(name)
+        notes = filter(None, ["default" if found.default else "", found.missing()])
+        click.echo(f"{name:<14}{found.summary}" + "".join(f" ({note})" for note in notes))
+
+
+@service.command("run")
+@click.argument("names", nargs=-1)
+@click.option("--config", type=click.Path(path_type=Path), help="TOML file of the services.")
+@click.option("--endpoints", metavar="HOST:PORT,...", help="All data nodes of the cluster.")
+@click.option("--data", type=click.Path(path_type=Path), help="Directory of the services' state.")
+@click.option("--token-file", type=click.Path(path_type=Path), help="Token for the cluster.")
+@click.option("--set", "overrides", multiple=True, metavar="KEY=VALUE", help="Override a setting.")
+@click.option("--supervised", type=click.Path(path_type=Path), hidden=True)
+def run_command(
+    names: tuple[str, ...],
+    config: Path | None,
+    endpoints: str | None,
+    data: Path | None,
+    token_file: Path | None,
+    overrides: tuple[str, ...],
+    supervised: Path | None,
+) -> None:
+    """Run services in this process until Ctrl-C; without NAMES, the default ones.
+
+    The process waits for the cluster and follows its failovers. Endpoints are printed and written
+    to services.json in the data directory.
+
+    \b
+    Examples:
+      exchange service run web fix --endpoints 127.0.0.1:7001,127.0.0.1:7002
+      exchange service run web --config services.toml --set web.listen=127.0.0.1:9090
+    """
+    from exchange.client import ClientError
+    from exchange.errors import OperatorFault
+    from exchange.files.documents import load
+    from exchange.services.runtime.definition import choose_services
+    from exchange.services.runtime.process import serve
+    from exchange.services.runtime.settings import apply_overrides, make_plan
+
+    logging.basicConfig(level=logging.WARNING, format=LOG_FORMAT, stream=sys.stderr)
+    logging.getLogger("lockstep").setLevel(logging.INFO)
+
+    def on_ready(lines: list[str]) -> None:
+        click.echo(json.dumps(lines + skipped) if supervised else "\n".join(lines + skipped))
+
+    try:
+        services, skipped = choose_services(names)
+        table = load(config, dict) if config else {}
+        if "endpoints" not in table and not endpoints and (local := running(DEFAULT_DATA)):
+            endpoints = local.endpoint
+        flags = {
+            "endpoints": endpoints,
+            "data_dir": data and data.resolve(),
+            "cluster.token_file": token_file and token_file.resolve(),
+        }
+        given = [f"{key}={value}" for key, value in flags.items() if value]
+        apply_overrides(table, [*given, *overrides])
+        plan = make_plan(services, table, (config or Path()).parent, str(config or "--set"))
+        endpoints_file = supervised or Path(plan.settings.data_dir) / SERVICES_FILE
+        serve(plan, endpoints_file, on_ready, supervised=supervised is not None)
+    except (OperatorFault, ClientError) as error:
+        click.echo(f"exchange: {error}", err=True)
+        sys.exit(exit_codes.REFUSED)

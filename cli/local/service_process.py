@@ -1,0 +1,104 @@
+"""The process in which `exchange up` runs the default services. It is restarted if it dies."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+SERVICES_FILE = "services.json"
+CONFIG_FILE = "services.toml"
+LOG_FILE = "services.log"
+DATA_DIR = "services"
+NOTICE_FILE = "services.txt"
+"""What was printed at the start. It holds the console's sign-in link, so it is private."""
+
+START_S = 60.0
+STOP_S = 15.0
+BACKOFF_S_FIRST = 0.5
+BACKOFF_S_MAX = 30.0
+
+
+class ServiceProcess:
+    """The child stops when its stdin closes, so it cannot outlive this process."""
+
+    def __init__(self, data: Path, environment: dict[str, str], *, enabled: bool) -> None:
+        self._data, self._environment, self._enabled = data, environment, enabled
+        self._child: subprocess.Popen[bytes] | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._started = asyncio.Event()
+
+    async def start(self, endpoints: str) -> None:
+        """Wait until the services run or have failed. Either way the market stays up."""
+        self._forget()
+        if self._enabled:
+            self._task = asyncio.create_task(self._supervise(endpoints), name="services")
+            try:
+                await asyncio.wait_for(self._started.wait(), START_S)
+            except TimeoutError:
+                self._notify([f"the services are still starting; see {self._data / LOG_FILE}"])
+
+    async def stop(self) -> None:
+        """Stop the services. Call this while the nodes still run."""
+        if self._task is not None:
+            self._task.cancel()
+        if self._child is not None:
+            self._child.terminate()
+            try:
+                await asyncio.to_thread(self._child.wait, STOP_S)
+            except subprocess.TimeoutExpired:
+                self._child.kill()
+            self._forget()
+
+    async def _supervise(self, endpoints: str) -> None:
+        backoff_s, log = BACKOFF_S_FIRST, self._data / LOG_FILE
+        while True:
+            self._child = child = self._launch(endpoints, log)
+            line = await asyncio.to_thread(child.stdout.readline) if child.stdout else b""
+            if line:
+                backoff_s = BACKOFF_S_FIRST
+                self._notify(json.loads(line))
+            while child.poll() is None:  # noqa: ASYNC110 - Popen has no event
+                await asyncio.sleep(BACKOFF_S_FIRST)
+            child.communicate()
+            last = log.read_text("utf-8", "replace").strip().rpartition("\n")[2]
+            self._notify([f"THE SERVICES ARE NOT RUNNING (see {log}): {last}"])
+            await asyncio.sleep(backoff_s)
+            backoff_s = min(2 * backoff_s, BACKOFF_S_MAX)
+
+    def _launch(self, endpoints: str, log: Path) -> subprocess.Popen[bytes]:
+        data = self._data
+        command = [sys.executable, "-P", "-m", "cli.exchange", "service", "run"]
+        command += ["--endpoints", endpoints, "--data", str(data / DATA_DIR)]
+        command += ["--supervised", str(data / SERVICES_FILE)]
+        if (data / CONFIG_FILE).exists():
+            command += ["--config", str(data / CONFIG_FILE)]
+        with log.open("ab") as errors:
+            return subprocess.Popen(
+                command,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                env=self._environment,
+                start_new_session=True,
+            )
+
+    def _notify(self, lines: list[str]) -> None:
+        path = self._data / NOTICE_FILE
+        path.touch(0o600)
+        path.write_text("".join(f"{line}\n" for line in lines), "utf-8")
+        self._started.set()
+
+    def _forget(self) -> None:
+        for name in (SERVICES_FILE, NOTICE_FILE):
+            (self._data / name).unlink(missing_ok=True)
+
+
+def services_notice(data: Path) -> str:
+    """The endpoints and links of the running services, as lines; "" if there are none."""
+    try:
+        return (data / NOTICE_FILE).read_text("utf-8")
+    except (FileNotFoundError, PermissionError):
+        return ""

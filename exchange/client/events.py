@@ -1,0 +1,52 @@
+"""Pages of the raw event stream, and positions in it."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.model.batch import EventBatch
+from exchange.model.event_scan import Kinds
+
+
+class Position(NamedTuple):
+    """The last event read. Its log time, if not 0, reveals a log that was since replaced."""
+
+    seq: int = 0
+    ts_ns: int = 0
+
+
+class Page(NamedTuple):
+    """Whole batches in log order, possibly none, and the position after them."""
+
+    batches: list[EventBatch]
+    position: Position
+
+
+class EventCursor:
+    """Reassembles pages and remembers where to resume, across connections."""
+
+    def __init__(self, after: Position | int, kinds: Kinds | None, linger_ms: int) -> None:
+        self.position = Position(after) if isinstance(after, int) else after
+        self._kinds = [kind for kind, flag in enumerate(kinds.flags) if flag] if kinds else []
+        self._linger_ms = linger_ms
+        self._fragments: list[bytes] = []
+
+    def request(self) -> pb.SubscribeEventsRequest:
+        """The request that opens the next connection."""
+        self._fragments.clear()
+        seq, ts_ns = self.position
+        return pb.SubscribeEventsRequest(
+            after_seq=seq, after_ts_ns=ts_ns, kinds=self._kinds, linger_ms=self._linger_ms
+        )
+
+    def page(self, message: pb.SubscribeEventsResponse) -> Page:
+        """The batches that a message completes."""
+        raws = list(message.batches)
+        if raws and self._fragments:
+            raws[0] = b"".join([*self._fragments, raws[0]])
+            self._fragments.clear()
+        if message.fragment:
+            self._fragments.append(message.fragment)
+        self.position = Position(message.seq, message.ts_ns)
+        return Page([EventBatch(raw) for raw in raws], self.position)

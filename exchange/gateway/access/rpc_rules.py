@@ -1,0 +1,89 @@
+"""The permission that each RPC of nodes and services needs. An unlisted RPC is refused."""
+
+from __future__ import annotations
+
+from google.protobuf.descriptor import MethodDescriptor
+
+from exchange.gateway.access.permissions import Permission as P  # noqa: N817
+
+RULES: dict[str, dict[P, str]] = {
+    "AccessService": {
+        P.SIGNED_IN: "GetCaller ListApiKeys",
+        P.OWN_CREDENTIALS: "CreateApiKey RotateApiKey RevokeApiKey",
+        P.USER_READ: "ListUsers",
+        P.USER_ADMIN: "CreateUser UpdateUser DeleteUser",
+    },
+    "AdminService": {
+        P.VENUE_READ: "ListMembers ListAccounts ListKillSwitches GetTradingState",
+        P.MEMBER_ADMIN: "CreateMember UpdateMember CreateAccount UpdateAccount",
+        P.MARKET_CONTROL: "CreateInstrument UpdateInstrument SplitInstrument OpenSession "
+        "CloseSession SetPhase SetTradingRules SetSchedule SetDayEnds SetIndex",
+        P.HALT: "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch CancelAllOrders",
+    },
+    "AssetService": {
+        P.FUNDS: "Transfer SetWithdrawalHold",
+    },
+    "ClusterService": {
+        P.PUBLIC: "GetStatus",
+        P.VENUE_READ: "GetDigest GetDrStatus",
+        P.EVENTS_READ: "StreamSnapshot CompareDigests",
+        P.CLUSTER_ADMIN: "CreateSnapshot TransferPrimary FenceNode UnfenceNode Degrade "
+        "SetOnSingleCopy TestDr PromoteDr UpgradeRules",
+    },
+    "DarkService": {
+        P.PUBLIC: "GetDarkBook SubscribeIndications",
+        P.MARKET_CONTROL: "SetDarkRules",
+    },
+    "EventService": {
+        P.EVENTS_READ: "SubscribeEvents",
+        P.AUDIT_READ: "SubscribeAccessEvents",
+    },
+    "HistoryService": {
+        P.AUDIT_READ: "ListHistoryFiles ReadHistoryFile",
+    },
+    "LedgerService": {
+        P.ACCOUNT_READ: "ListLedgerEntries GetLedgerBalances",
+    },
+    "MarketDataService": {
+        P.PUBLIC: "GetOrderBook SubscribeOrderBook SubscribeTrades ListTrades GetTradingStatus "
+        "SubscribeTradingStatus",
+    },
+    "MarketProductService": {
+        P.PUBLIC: "GetQuotes SubscribeQuotes GetStatistics SubscribeStatistics GetCandles "
+        "SubscribeCandles GetVolumeCurve GetBookOrders SubscribeBookOrders GetIndices "
+        "SubscribeIndices GetMarketQuality",
+        P.MEMBER_READ: "GetQueuePosition",
+        P.MARKET_CONTROL: "DefineIndex DeleteIndex",
+    },
+    "OrderService": {
+        P.ACCOUNT_READ: "GetOrder ListOrders GetPositions SubscribeExecutions",
+        P.TRADE: "SubmitOrder CancelOrder ReplaceOrder MassCancelOrders",
+        P.ORDER_SESSION: "OrderSession",
+    },
+    "RecordService": {
+        P.EVENTS_READ: "GetRecord ListRecords",
+        P.SERVICE: "PutRecord DeleteRecord",
+    },
+    "ReferenceDataService": {
+        P.PUBLIC: "GetInstrument ListInstruments",
+    },
+    "RiskService": {
+        P.ACCOUNT_READ: "GetPortfolio",
+        P.VENUE_READ: "GetRiskSettings",
+        P.RISK_CONTROL: "SetAccountLimits SetMemberLimits SetAverageDailyVolume",
+        P.MARKET_CONTROL: "SetFeeSchedule",
+        P.HALT: "AddRestriction RemoveRestriction EmergencyClose",
+        P.FUNDS: "AdjustCash AdjustPosition",
+        P.TRADE_ADJUST: "BustTrade CorrectTrade",
+    },
+    "RuntimeService": {
+        P.PUBLIC: "ListServices",
+        P.SERVICE: "Heartbeat HoldLease ReportAccessEvents VerifySignature",
+    },
+}
+
+
+def permission_of(method: MethodDescriptor) -> P | None:
+    """What a call of this RPC needs; None if it has no rule."""
+    rules = RULES.get(method.containing_service.name, {})
+    return next((needed for needed, names in rules.items() if method.name in names.split()), None)

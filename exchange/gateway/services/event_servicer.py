@@ -1,0 +1,119 @@
+"""EventService: raw event batches and the access log, as resumable streams."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Iterator
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.feeds.event_feed import EventReader
+from exchange.gateway.access.access_log import AccessLog
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.translate.field_checks import fault
+from exchange.gateway.translate.header import response_header
+
+FRAGMENT_BYTES = 4 << 20
+LINGER_MS_MAX = 1000
+KIND_MAX = 255
+CATCH_UP_S = 1.0
+"""How long a follower may take to reach the position of a reader that comes from another node."""
+
+ACCESS_PERIOD_S = 0.1
+ACCESS_PAGE = 500
+
+
+class EventServicer:
+    """Answers EventService."""
+
+    def __init__(self, core: Core, access_log: AccessLog, *, heartbeat_s: float) -> None:
+        self._core = core
+        self._access_log = access_log
+        self._heartbeat_s = heartbeat_s
+
+    async def SubscribeEvents(
+        self, request: pb.SubscribeEventsRequest, call: Call
+    ) -> AsyncIterator[pb.SubscribeEventsResponse]:
+        """All batches after a position, at the reader's pace."""
+        if request.linger_ms > LINGER_MS_MAX:
+            raise fault("linger_ms", f"{request.linger_ms} is above {LINGER_MS_MAX}")
+        if max(request.kinds, default=0) > KIND_MAX:
+            raise fault("kinds", f"{max(request.kinds)} is above {KIND_MAX}")
+        core, mask = self._core, sum(1 << kind for kind in set(request.kinds))
+        seq, ts_ns = request.after_seq, request.after_ts_ns
+        with core.feeds.events.subscribe() as reader:
+            await self._check_start(reader, seq, ts_ns)
+            yield self._message(seq, ts_ns, heartbeat=True)
+            while not reader.is_closed:
+                if seq >= core.last_seq:
+                    if not await reader.wait(self._heartbeat_s):
+                        yield self._message(seq, ts_ns, heartbeat=True)
+                    continue
+                async with core.feeds.turns.slice():
+                    newest = core.last_seq
+                    batches = core.feeds.history.batches_from(seq + 1)
+                    page = self._message(seq, ts_ns)
+                    messages = [page]
+                    for batch in batches:
+                        if not mask or batch.kinds & mask:
+                            messages += self._append(page, batch.raw)
+                            page = messages[-1]
+                        page.seq, page.ts_ns = seq, ts_ns = batch.head.last_seq, batch.head.ts_ns
+                for message in messages:
+                    yield message
+                if request.linger_ms and seq >= newest:
+                    await asyncio.sleep(request.linger_ms / 1000)
+        raise call.end_of_stream()
+
+    async def SubscribeAccessEvents(
+        self, request: pb.SubscribeAccessEventsRequest, call: Call
+    ) -> AsyncIterator[pb.SubscribeAccessEventsResponse]:
+        """This node's access log after the reader's cursor."""
+        log, due = self._access_log, 0.0
+        after = request.after.get(log.log_id, 0)
+        while log.count > after or not call.shutdown.begun:
+            events: list[pb.AccessEvent] = []
+            if log.count > after:
+                async with self._core.feeds.turns.slice():
+                    events = log.read(after, ACCESS_PAGE)
+                after = events[-1].number
+            if events or time.monotonic() >= due:
+                header = response_header(self._core)
+                yield pb.SubscribeAccessEventsResponse(header=header, events=events)
+                due = time.monotonic() + self._heartbeat_s
+            if len(events) < ACCESS_PAGE:
+                await asyncio.sleep(ACCESS_PERIOD_S)
+        raise call.end_of_stream()
+
+    async def _check_start(self, reader: EventReader, seq: int, ts_ns: int) -> None:
+        deadline = time.monotonic() + CATCH_UP_S
+        while seq > self._core.last_seq and not reader.is_closed and time.monotonic() < deadline:
+            await reader.wait(deadline - time.monotonic())
+        history = self._core.feeds.history
+        history.refuse_start(seq + 1)
+        if ts_ns and seq >= history.first_seq and history.batch_at(seq).head.ts_ns != ts_ns:
+            raise ClientFault(
+                "HISTORY_DIVERGED",
+                f"event {seq} here is not the one that the reader saw: this is another market, or "
+                "it was restored or promoted with loss. Rebuild the reader's state",
+            )
+
+    def _append(
+        self, page: pb.SubscribeEventsResponse, raw: bytes
+    ) -> Iterator[pb.SubscribeEventsResponse]:
+        """Add a batch to a message; yields the further messages that a large one needs."""
+        start = 0
+        while len(raw) - start > FRAGMENT_BYTES:
+            page.fragment = raw[start : start + FRAGMENT_BYTES]
+            start += FRAGMENT_BYTES
+            page = self._message(page.seq, page.ts_ns)
+            yield page
+        page.batches.append(raw[start:])
+
+    def _message(
+        self, seq: int, ts_ns: int, *, heartbeat: bool = False
+    ) -> pb.SubscribeEventsResponse:
+        header = response_header(self._core)
+        return pb.SubscribeEventsResponse(header=header, seq=seq, ts_ns=ts_ns, heartbeat=heartbeat)

@@ -1,0 +1,143 @@
+"""RuntimeService: the service registry, leases, and help for gateways.
+
+Heartbeats and lease renewals stay in memory, so idle services add nothing to the log. Only a
+change of a lease's holder is replicated.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import time
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.feeds.records import Records
+from exchange.gateway.access.auth import TokenAuthenticator
+from exchange.gateway.access.credentials import Credentials
+from exchange.gateway.access.identities import CONSUMERS, LEASES, invalid_token
+from exchange.gateway.access.permissions import Permission, allows
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.record_writer import write_record
+from exchange.gateway.translate.field_checks import fault
+from exchange.gateway.translate.header import response_header
+
+LOST_S = 10.0
+FORGET_S = 600.0
+LEASE_S = 10.0
+INSTANCES_MAX = 1000
+REPORT_EVENTS_MAX = 1000
+
+
+def consumer_positions(records: Records) -> dict[str, int]:
+    """The last stored event of each registered consumer."""
+    names = [name for name, _ in records.items(CONSUMERS)]
+    return {name: records.decoded(CONSUMERS, name, int) or 0 for name in names}
+
+
+class RuntimeServicer:
+    """Answers RuntimeService."""
+
+    def __init__(self, core: Core, credentials: Credentials) -> None:
+        self._core = core
+        self._credentials = credentials
+        self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
+        self._renewed: dict[str, tuple[int, float]] = {}
+        self._lease_change = asyncio.Lock()
+
+    async def Heartbeat(self, request: pb.HeartbeatRequest, call: Call) -> pb.HeartbeatResponse:
+        """Register a process's services, and send it the token file if that changed."""
+        core, authenticator = self._core, self._credentials.keys.inner
+        self._instances.pop(request.instance, None)
+        if len(self._instances) >= INSTANCES_MAX:
+            del self._instances[next(iter(self._instances))]  # silent for longest
+        for service in request.services:
+            service.instance = request.instance
+            if service.HasField("seq"):
+                service.lag_events = max(core.last_seq - service.seq, 0)
+        if request.services:
+            self._instances[request.instance] = time.monotonic(), list(request.services)
+        response = pb.HeartbeatResponse(
+            header=response_header(core),
+            role=core.role,
+            last_seq=core.last_seq,
+            auth_mode=authenticator.mode,
+        )
+        if isinstance(authenticator, TokenAuthenticator):
+            response.tokens_version = authenticator.version
+            if request.tokens_version != authenticator.version:
+                for row in authenticator.rows:
+                    response.tokens.add(name=row.name, role=row.role, sha256=row.sha256)
+        return response
+
+    async def ListServices(
+        self, request: pb.ListServicesRequest, call: Call
+    ) -> pb.ListServicesResponse:
+        """Every service heard from in the last FORGET_S."""
+        found = []
+        for heard_at, services in self._instances.values():
+            silent_s = time.monotonic() - heard_at
+            for service in services if silent_s < FORGET_S else ():
+                if silent_s > LOST_S:
+                    service.state, service.healthy = "lost", False
+                    service.alarms[:] = [f"no heartbeat for {silent_s:.0f} s"]
+                found.append(service)
+        found.sort(key=lambda service: (service.name, service.instance))
+        response = pb.ListServicesResponse(header=response_header(self._core))
+        if allows(call.principal, Permission.VENUE_READ):
+            response.services.extend(found)
+            response.consumers.update(consumer_positions(self._core.directory.records))
+        else:
+            for one in found:
+                response.services.add(
+                    name=one.name, state=one.state, healthy=one.healthy, endpoints=one.endpoints
+                )
+        return response
+
+    async def HoldLease(self, request: pb.HoldLeaseRequest, call: Call) -> pb.HoldLeaseResponse:
+        """Grant a lease that is free, the caller's own, or has not been renewed for LEASE_S."""
+        core, name = self._core, request.name
+        for field in ("name", "instance"):
+            if not getattr(request, field):
+                raise fault(field, "is required")
+        async with self._lease_change:
+            core.refuse_commands()
+            records, now = core.directory.records, time.monotonic()
+            holder = records.decoded(LEASES, name, str) or ""
+            # A new primary does not know of the last renewal, so it waits a full period.
+            if holder == request.instance or self._renewed.get(name, (-1,))[0] != core.epoch:
+                self._renewed[name] = core.epoch, now
+            if holder in {"", request.instance} or now - self._renewed[name][1] > LEASE_S:
+                wanted = "" if request.release else request.instance
+                if wanted != holder:
+                    await write_record(core, call, LEASES, name, wanted)
+                    holder, self._renewed[name] = wanted, (core.epoch, time.monotonic())
+            return pb.HoldLeaseResponse(
+                header=response_header(core),
+                holder=holder,
+                version=records.version(LEASES, name),
+                duration_ms=int(LEASE_S * 1000),
+            )
+
+    async def ReportAccessEvents(
+        self, request: pb.ReportAccessEventsRequest, call: Call
+    ) -> pb.ReportAccessEventsResponse:
+        """Add a gateway's events to this node's access log."""
+        if len(request.events) > REPORT_EVENTS_MAX:
+            raise fault("events", f"{len(request.events)} are more than {REPORT_EVENTS_MAX}")
+        for event in request.events:
+            self._credentials.access_log.add(event)
+        return pb.ReportAccessEventsResponse(header=response_header(self._core))
+
+    async def VerifySignature(
+        self, request: pb.VerifySignatureRequest, call: Call
+    ) -> pb.VerifySignatureResponse:
+        """Release a secret to a gateway that shows a request signed with it."""
+        found = self._credentials.keys.identities.credential(request.key)
+        if found is None or found.revoked:
+            raise invalid_token()
+        secret = self._credentials.secret_box.open(found.sealed_secret, request.key)
+        expected = hmac.digest(secret.encode(), request.payload, "sha256")
+        if not hmac.compare_digest(expected, request.signature):
+            raise invalid_token("the signature does not match the request")
+        return pb.VerifySignatureResponse(header=response_header(self._core), secret=secret)

@@ -1,0 +1,181 @@
+"""The users of AccessService. A broker manages the traders and investors of its own member."""
+
+from __future__ import annotations
+
+import re
+import secrets
+from collections.abc import Callable
+from itertools import islice
+from typing import Protocol, TypeVar
+
+from msgspec.structs import replace
+
+from exchange.api.v1 import access_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.gateway.access.identities import USERS, Identities, User, hash_secret
+from exchange.gateway.access.permissions import (
+    INVESTOR,
+    MEMBER_ROLES,
+    STAFF_ROLES,
+    TRADER,
+    Permission,
+    allows,
+    denied,
+    role_of,
+)
+from exchange.gateway.access.principal import Principal
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.record_writer import write_record
+from exchange.gateway.translate.field_checks import fault
+from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.named import named_account, named_member
+from exchange.gateway.translate.page_token import page_size
+from exchange.model.instrument import NAME_PATTERN
+
+SCAN_MAX = 2000
+"""Records examined for one page, so that a narrow filter cannot hold up the event loop."""
+
+Row = TypeVar("Row")
+
+
+class Paged(Protocol):
+    """A list request."""
+
+    page_size: int
+    page_token: str
+
+
+def manages(principal: Principal, user: User) -> bool:
+    """Whether the caller may change a user and issue their credentials."""
+    if not allows(principal, Permission.USER_ADMIN):
+        return False
+    is_own = user.member == principal.member and user.role in {TRADER, INVESTOR}
+    return is_own or bool(principal.operator)
+
+
+def derived_id(call: Call, request_id: str) -> str:
+    """22 hex digits that are the same for every retry of a request."""
+    return hash_secret(f"{call.principal.rights}/{request_id or secrets.token_hex()}")[:22]
+
+
+def check_name(name: str, field: str) -> None:
+    """Raise ClientFault unless this can name a user or operator."""
+    if not NAME_PATTERN.fullmatch(name):
+        raise fault(field, f"{name!r} must be 1 to 32 characters of A-Z a-z 0-9 . _ -")
+
+
+class UserServicer:
+    """Answers the calls about users."""
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self._identities = Identities(core.directory.records)
+
+    async def GetCaller(self, request: pb.GetCallerRequest, call: Call) -> pb.GetCallerResponse:
+        """The caller's role and permissions."""
+        principal = call.principal
+        return pb.GetCallerResponse(
+            header=response_header(self._core),
+            name=principal.name,
+            role=role_of(principal),
+            member=principal.member,
+            account=principal.account,
+            permissions=[one for one in Permission if allows(principal, one)],
+        )
+
+    async def CreateUser(self, request: pb.CreateUserRequest, call: Call) -> pb.CreateUserResponse:
+        """Add a user."""
+        self._core.refuse_commands()
+        name, given = request.user.name, request.user
+        check_name(name, "name")
+        uid = derived_id(call, request.request_id)
+        user = User(uid, given.role, given.member, given.account, given.disabled)
+        user = self._validated(user, call.principal, call.principal.member)
+        existing = self._identities.user(name)
+        if existing is None:
+            await write_record(self._core, call, USERS, name, user)
+        elif existing != user:
+            raise ClientFault("ALREADY_EXISTS", f"there is already a user named {name!r}")
+        return pb.CreateUserResponse(header=response_header(self._core), user=_message(name, user))
+
+    async def UpdateUser(self, request: pb.UpdateUserRequest, call: Call) -> pb.UpdateUserResponse:
+        """Change a role, or disable or enable a user."""
+        name = request.name
+        user = old = self._managed(name, call.principal)
+        if request.role:
+            user = replace(old, role=request.role, member=request.member, account=request.account)
+            user = self._validated(user, call.principal, old.member)
+        elif request.member or request.account:
+            raise fault("role", "is required to change the member or account")
+        if request.HasField("disabled"):
+            user = replace(user, disabled=request.disabled)
+        if user != old:
+            await write_record(self._core, call, USERS, name, user)
+        return pb.UpdateUserResponse(header=response_header(self._core), user=_message(name, user))
+
+    async def DeleteUser(self, request: pb.DeleteUserRequest, call: Call) -> pb.DeleteUserResponse:
+        """Remove a user."""
+        self._managed(request.name, call.principal)
+        await write_record(self._core, call, USERS, request.name, None)
+        return pb.DeleteUserResponse(header=response_header(self._core))
+
+    async def ListUsers(self, request: pb.ListUsersRequest, call: Call) -> pb.ListUsersResponse:
+        """Users by name."""
+        member = request.member if call.principal.operator else call.principal.member
+
+        def row(name: str) -> pb.User | None:
+            user = self._identities.user(name)
+            return _message(name, user) if user and member in {"", user.member} else None
+
+        users, token = await self._page(USERS, request, row)
+        header = response_header(self._core)
+        return pb.ListUsersResponse(header=header, users=users, next_page_token=token)
+
+    async def _page(
+        self, namespace: str, request: Paged, row: Callable[[str], Row | None]
+    ) -> tuple[list[Row], str]:
+        size = page_size(request.page_size)
+        records = self._identities.records.items(namespace, request.page_token)
+        keys = [key for key, _ in islice(records, SCAN_MAX)]
+        found = await self._core.feeds.turns.read(
+            (key, one) if (one := row(key)) is not None else None for key in keys
+        )
+        token = keys[-1] if len(keys) == SCAN_MAX else ""
+        return [one for _, one in found[:size]], found[size - 1][0] if len(found) > size else token
+
+    def _managed(self, name: str, principal: Principal) -> User:
+        self._core.refuse_commands()
+        user = self._identities.user(name)
+        if user is None or not manages(principal, user):
+            raise ClientFault(
+                "NOT_FOUND", f"you manage no user named {name!r}; see `exctl user list`"
+            )
+        return user
+
+    def _validated(self, user: User, principal: Principal, default_member: str) -> User:
+        role = re.sub(r"[ _]", "-", user.role.strip().lower())
+        if role not in (roles := (*STAFF_ROLES, *MEMBER_ROLES)):
+            raise fault("role", f"{user.role!r} is not one of {', '.join(roles)}")
+        if role in STAFF_ROLES and user.member:
+            raise fault("member", f"role {role} belongs to the venue; leave the member out")
+        if role != INVESTOR and user.account:
+            raise fault("account", "only an investor is limited to one account")
+        member = (user.member or default_member) if role in MEMBER_ROLES else ""
+        account = (user.account or member) if role == INVESTOR else ""
+        user = replace(user, role=role, member=member, account=account)
+        if not manages(principal, user):
+            raise denied("a broker manages only the traders and investors of its own member")
+        if role in MEMBER_ROLES:
+            if not member:
+                raise fault("member", f"role {role} needs a member")
+            member_id = named_member(self._core.directory, member).member_id
+            if account:
+                named_account(self._core.directory, member_id, account)
+        return user
+
+
+def _message(name: str, user: User) -> pb.User:
+    return pb.User(
+        name=name, role=user.role, member=user.member, account=user.account, disabled=user.disabled
+    )

@@ -1,0 +1,11 @@
+"""The runtime that all services share. docs/services.md shows how to write one."""
+
+from __future__ import annotations
+
+from exchange.client.events import Page, Position
+from exchange.gateway.access.permissions import Permission, allows, require
+from exchange.gateway.access.principal import Principal
+from exchange.services.runtime.context import Context
+from exchange.services.runtime.definition import Service
+
+__all__ = ["Context", "Page", "Permission", "Position", "Principal", "Service", "allows", "require"]

@@ -1,0 +1,45 @@
+"""A stream position and opaque state in one file that is replaced atomically."""
+
+from __future__ import annotations
+
+import os
+import struct
+import threading
+from pathlib import Path
+
+import xxhash
+
+from exchange.client.events import Position
+from exchange.errors import OperatorFault
+
+_POSITION = struct.Struct("<Qq")
+_DIGEST_BYTES = 8
+_WRITING = threading.Lock()  # a cancelled save goes on in its thread
+
+
+def read_checkpoint(path: Path) -> tuple[Position, bytes]:
+    """What was saved; the start of the stream if nothing was."""
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return Position(), b""
+    body = data[_DIGEST_BYTES:]
+    if data[:_DIGEST_BYTES] != xxhash.xxh3_64_digest(body):
+        raise OperatorFault(f"{path} is damaged; move {path.parent} aside to rebuild from events")
+    return Position(*_POSITION.unpack_from(body)), body[_POSITION.size :]
+
+
+def write_checkpoint(path: Path, position: Position, state: bytes) -> None:
+    """Save durably."""
+    body, partial = _POSITION.pack(*position) + state, path.with_suffix(".partial")
+    with _WRITING:
+        with partial.open("wb") as file:
+            file.writelines((xxhash.xxh3_64_digest(body), body))
+            file.flush()
+            os.fsync(file.fileno())
+        partial.replace(path)
+        folder = os.open(path.parent, os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)

@@ -1,0 +1,194 @@
+"""A process's connections to the cluster: heartbeats to each node, and streams from any of them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncGenerator, Callable, Sequence
+from contextlib import aclosing, suppress
+from pathlib import Path
+from typing import Any
+
+import grpc
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub, RuntimeServiceStub
+from exchange.client import AsyncClient, ClientError, Tls
+from exchange.client.errors import error_of, read_fault
+from exchange.client.events import EventCursor, Page
+from exchange.client.streams import CallEndedError, read_message
+from exchange.errors import OperatorFault
+from exchange.files.text import read_text
+from exchange.gateway.access.served_certificates import read_pem
+from exchange.services.runtime.settings import Settings
+
+log = logging.getLogger("lockstep.services")
+
+OPERATOR = "services"
+PRIMARY, STANDBY = "primary", "standby"
+HEARTBEAT_S = 1.0
+HEARTBEAT_TIMEOUT_S = 3.0
+ARBITER_S = 30.0
+RETRY_S = 0.1
+REFUSED = frozenset({"UNAUTHENTICATED", "PERMISSION_DENIED"})
+FINAL = frozenset({"OUT_OF_RANGE", "FAILED_PRECONDITION", "INVALID_ARGUMENT"})
+
+
+class NodeLink:
+    """One node. `role` is "" while it does not answer, and `problem` says why."""
+
+    def __init__(self, client: AsyncClient) -> None:
+        self.client = client
+        self.role = ""
+        self.problem = "no answer yet"
+        self.is_refused = False
+        self.due = asyncio.Event()
+        self._streams: set[Any] = set()
+
+    async def stream(self, method: str, request: object) -> AsyncGenerator[Any, None]:
+        """The messages of an EventService stream, until the node or its heartbeat fails.
+
+        Raises ClientError if asking this node again would not help.
+        """
+        stub = self.client.line.stub(EventServiceStub)
+        call = getattr(stub, method)(request, metadata=self.client.metadata)
+        self._streams.add(call)
+        try:
+            with suppress(CallEndedError):
+                while (message := await read_message(call)) is not None:
+                    yield message
+        except grpc.aio.AioRpcError as error:
+            fault = read_fault(error)
+            if fault.code in FINAL:
+                raise error_of(fault) from None
+            self.due.set()
+        finally:
+            self._streams.discard(call)
+            call.cancel()
+
+    async def heartbeat(self, request: pb.HeartbeatRequest) -> pb.HeartbeatResponse | None:
+        """Send one heartbeat; None if it failed."""
+        stub = self.client.line.stub(RuntimeServiceStub)
+        try:
+            answer: pb.HeartbeatResponse = await stub.Heartbeat(
+                request, metadata=self.client.metadata, timeout=HEARTBEAT_TIMEOUT_S
+            )
+        except grpc.aio.AioRpcError as error:
+            fault = read_fault(error)
+            self.problem, self.is_refused = (
+                f"{fault.reason}: {fault.message}",
+                fault.code in REFUSED,
+            )
+            if self.role:
+                log.info("node %s is unavailable: %s", self.client.endpoints[0], self.problem)
+            self.role = ""
+            for call in self._streams:
+                call.cancel()
+            return None
+        self.role, self.problem, self.is_refused = answer.role, "", False
+        return answer
+
+
+class ClusterLink:
+    """All nodes. Raises OperatorFault for unusable endpoints or credentials files.
+
+    Attributes:
+        client: follows the primary.
+        latest: the last answer of the primary, or of another node while there is none.
+    """
+
+    def __init__(self, settings: Settings, instance: str) -> None:
+        self.instance = instance
+        self.latest = pb.HeartbeatResponse()
+        self.on_tokens: Callable[[pb.HeartbeatResponse], None] = lambda _: None
+        self.statuses: Callable[[], list[pb.ServiceStatus]] = list
+        access = settings.cluster
+        self._endpoints = settings.endpoints
+        self._token = read_text(Path(access.token_file)).strip() if access.token_file else None
+        files = {key: getattr(access, key) for key in ("ca_file", "key_file", "certificate_file")}
+        pems = [read_pem(f"cluster.{key}", path) if path else None for key, path in files.items()]
+        self._tls = Tls(*pems) if any(pems) else None
+        self._operator = None if self._token or access.certificate_file else OPERATOR
+        try:
+            self.client = self.connect()
+            self.reader = self.connect(followers=True)
+        except ValueError as error:
+            raise OperatorFault(str(error)) from error
+        self.nodes = [NodeLink(self.connect([endpoint])) for endpoint in self.client.endpoints]
+
+    def connect(self, endpoints: Sequence[str] = (), *, followers: bool = False) -> AsyncClient:
+        """A new connection with the process's credentials."""
+        return AsyncClient(
+            endpoints or self._endpoints,
+            operator=self._operator,
+            token=self._token,
+            tls=self._tls,
+            followers=followers,
+        )
+
+    @property
+    def connected(self) -> bool:
+        """Whether any data node answers."""
+        return any(node.role for node in self.nodes)
+
+    def ranked(self, preferred: str) -> list[NodeLink]:
+        """The nodes that answer: those of a role first, a DR site last."""
+        live = [node for node in self.nodes if node.role]
+        return sorted(live, key=lambda n: (n.role != preferred, n.role not in {PRIMARY, STANDBY}))
+
+    def report_soon(self) -> None:
+        """Send the next heartbeats without waiting."""
+        for node in self.nodes:
+            node.due.set()
+
+    async def report(self) -> None:
+        """Send heartbeats to the nodes that answer, and wait for them."""
+        await asyncio.gather(*map(self._heartbeat, self.ranked(PRIMARY)))
+
+    async def keep_reporting(self, node: NodeLink) -> None:
+        """Send heartbeats to one node until cancelled."""
+        while True:
+            node.due.clear()
+            await self._heartbeat(node)
+            await asyncio.sleep(RETRY_S)
+            period_s = ARBITER_S if "NODE_HAS_NO_MARKET" in node.problem else HEARTBEAT_S
+            with suppress(TimeoutError):
+                async with asyncio.timeout(period_s - RETRY_S if self.connected else RETRY_S):
+                    await node.due.wait()
+
+    async def pages(self, cursor: EventCursor, preferred: str) -> AsyncGenerator[Page, None]:
+        """The event stream, from whichever node has it. Waits out any outage.
+
+        Raises ClientError if the primary and all other reachable nodes refuse the position.
+        """
+        while True:
+            nodes, refusals = self.ranked(preferred), []
+            for node in nodes:
+                try:
+                    async with aclosing(node.stream("SubscribeEvents", cursor.request())) as stream:
+                        async for message in stream:
+                            yield cursor.page(message)
+                except ClientError as error:
+                    refusals.append(error)
+            is_decided = len(nodes) == len(self.nodes) or any(n.role == PRIMARY for n in nodes)
+            if is_decided and len(refusals) == len(nodes):
+                raise refusals[-1]
+            await asyncio.sleep(RETRY_S)
+
+    async def close(self) -> None:
+        """Deregister and disconnect."""
+        self.statuses = list
+        await self.report()
+        for client in (self.client, self.reader, *(node.client for node in self.nodes)):
+            await client.close()
+
+    async def _heartbeat(self, node: NodeLink) -> None:
+        known = self.latest
+        request = pb.HeartbeatRequest(
+            instance=self.instance, services=self.statuses(), tokens_version=known.tokens_version
+        )
+        answer = await node.heartbeat(request)
+        if answer is not None and known is self.latest and node is self.ranked(PRIMARY)[0]:
+            self.latest = answer
+            if (answer.auth_mode, answer.tokens_version) != (known.auth_mode, known.tokens_version):
+                self.on_tokens(answer)

@@ -1,0 +1,74 @@
+"""What a service declares, and discovery of `exchange/services/NAME/service.py`."""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from exchange.errors import OperatorFault
+
+
+class NoConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A service without settings."""
+
+
+@dataclass(frozen=True)
+class Service:
+    """The `SERVICE` of a service module.
+
+    Attributes:
+        run: takes a Context and runs until cancelled. After an exception it is called again.
+        config: its table in the configuration file.
+        summary: one line for `exchange service list`.
+        default: whether `exchange up` starts it.
+        extra: the package extras that install its dependencies.
+        needs: the modules that those provide.
+    """
+
+    run: Callable[[Any], Coroutine[Any, Any, None]]
+    config: type[msgspec.Struct] = NoConfig
+    summary: str = ""
+    default: bool = False
+    extra: str = ""
+    needs: tuple[str, ...] = ()
+
+    def missing(self) -> str:
+        """How to install what it lacks; "" if nothing."""
+        absent = [name for name in self.needs if importlib.util.find_spec(name) is None]
+        install = f"pip install 'lockstep-exchange[{self.extra}]'"
+        return f"needs {', '.join(absent)}: {install}" if absent else ""
+
+
+def service_names() -> list[str]:
+    """The services of this installation."""
+    return sorted(path.parent.name for path in Path(__file__).parents[1].glob("*/service.py"))
+
+
+def load_service(name: str) -> Service:
+    """Import a service's definition. Raises OperatorFault for an unknown name."""
+    if name not in service_names():
+        raise OperatorFault(f"no service is named {name!r}; there are {', '.join(service_names())}")
+    service: Service = importlib.import_module(f"exchange.services.{name}.service").SERVICE
+    return service
+
+
+def choose_services(names: Sequence[str]) -> tuple[dict[str, Service], list[str]]:
+    """The named services, or the default ones with a note on each that is not installed."""
+    wanted = " ".join(names).replace(",", " ").lower().split()
+    chosen, notes = {}, []
+    for name in wanted or service_names():
+        service = load_service(name)
+        if wanted or service.default:
+            if missing := service.missing():
+                notes.append(f"the {name} service {missing}")
+            else:
+                chosen[name] = service
+    if wanted and notes:
+        raise OperatorFault("; ".join(notes))
+    return chosen, notes

@@ -1,0 +1,104 @@
+"""A service's own gRPC server, with the node's dispatcher, permissions and limits."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+import grpc
+from google.protobuf.descriptor import ServiceDescriptor
+from grpc_health.v1 import health, health_pb2_grpc
+from grpc_reflection.v1alpha import reflection_pb2_grpc
+
+from exchange.config.node_config import NodeConfig
+from exchange.errors import OperatorFault
+from exchange.gateway.access.auth import bearer_token
+from exchange.gateway.access.callers import Callers
+from exchange.gateway.access.served_certificates import ServedCertificates
+from exchange.gateway.dispatch import Dispatcher
+from exchange.gateway.health_service import HealthService
+from exchange.gateway.metrics import CallMetrics
+from exchange.gateway.reflection_service import ReflectionService
+from exchange.gateway.server import LAST_WORDS_S, server_options
+from exchange.gateway.shutdown import Shutdown
+from exchange.gateway.steady_server import build_server
+from exchange.services.runtime.authentication import RECHECK_S, Verifier
+
+if TYPE_CHECKING:
+    from exchange.services.runtime.context import Context
+
+
+class GrpcHost(grpc.aio.ServerInterceptor):
+    """Serves some gRPC services on one port."""
+
+    def __init__(
+        self,
+        ctx: Context[Any],
+        verifier: Verifier,
+        apis: Sequence[tuple[ServiceDescriptor, object]],
+    ) -> None:
+        self._ctx, self._verifier = ctx, verifier
+        defaults, tls = NodeConfig(data_dir=""), ctx.settings.tls
+        limits = defaults.limits
+        callers = Callers(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
+        self._certificates = ServedCertificates(tls) if tls.certificate_file else None
+        self._shutdown, self._health = Shutdown(), HealthService(callers)
+        self._server = build_server(server_options(defaults), [self])
+        self._dispatcher = Dispatcher(
+            verifier.authenticator,
+            CallMetrics(ctx.metrics),
+            self._shutdown,
+            callers,
+            access_log=ctx.access_log,
+            fail=ctx.fail,
+            deadline_s_max=limits.deadline_s_max,
+            message_bytes_max=limits.message_bytes,
+        )
+        for descriptor, servicer in apis:
+            self._dispatcher.add_to(self._server, descriptor, servicer)
+            self._health.set(descriptor.full_name, healthy=True)
+        health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
+        names = [*(descriptor.full_name for descriptor, _ in apis), health.SERVICE_NAME]
+        reflection = ReflectionService(names, callers)
+        reflection_pb2_grpc.add_ServerReflectionServicer_to_server(reflection, self._server)
+
+    async def intercept_service(
+        self,
+        continuation: Callable[[grpc.HandlerCallDetails], Awaitable[Any]],
+        handler_call_details: grpc.HandlerCallDetails,
+    ) -> Any:
+        """Let a credential that was issued a moment ago arrive before it is checked."""
+        metadata = dict(handler_call_details.invocation_metadata)
+        token, identities = bearer_token(metadata), self._verifier.keys.identities
+        if identities.handles(token) and not identities.has_secret(token):
+            await self._ctx.auth.catch_up()
+        return await continuation(handler_call_details)
+
+    async def start(self, address: str) -> int:
+        """Listen; returns the port."""
+        try:
+            if self._certificates is None:
+                port = self._server.add_insecure_port(address)
+            else:
+                port = self._server.add_secure_port(address, self._certificates.of_port())
+        except RuntimeError as error:
+            raise OperatorFault(f"cannot listen on {address}; change grpc_listen") from error
+        await self._server.start()
+        return port
+
+    async def keep_checking(self) -> None:
+        """End the streams of revoked callers and reload certificates, until cancelled."""
+        while True:
+            await asyncio.sleep(RECHECK_S)
+            self._dispatcher.streams.ask_again(lambda principal: bool(principal.name))
+            if self._certificates is not None:
+                self._ctx.alarm("certificate", self._certificates.alarm(time.time()))
+
+    async def stop(self) -> None:
+        """Stop serving."""
+        self._health.end()
+        self._shutdown.begin()
+        await self._server.stop(LAST_WORDS_S)
+        await self._shutdown.settled(RECHECK_S)

@@ -1,0 +1,151 @@
+"""A set of services on one event loop, with the connections and tasks that they share."""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import secrets
+import socket
+import time
+from collections.abc import Coroutine
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from typing import Any
+
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.errors import OperatorFault
+from exchange.gateway.access.identities import hash_secret
+from exchange.services.runtime.authentication import Verifier
+from exchange.services.runtime.cluster_link import ClusterLink, log
+from exchange.services.runtime.context import Shared
+from exchange.services.runtime.reference_data import ReferenceData
+from exchange.services.runtime.runner import Runner
+from exchange.services.runtime.settings import Plan
+
+POLL_S = 0.01
+LOCK_S = 5.0
+PATIENCE_S = 5.0
+REPORT_S = 0.5
+
+
+class ServiceHost:
+    """`await start()`, then `await stop()`, also after a failed start."""
+
+    shared: Shared
+
+    def __init__(self, plan: Plan) -> None:
+        self.runners: dict[str, Runner] = {}
+        self._plan = plan
+        self._tasks: list[asyncio.Task[None]] = []
+        self._cleanup = AsyncExitStack()
+
+    async def start(self) -> None:
+        """Wait for the cluster, then launch the services. Raises OperatorFault."""
+        settings = self._plan.settings
+        link = ClusterLink(settings, await self._lock(Path(settings.data_dir)))
+        self._cleanup.push_async_callback(link.close)
+        reference = ReferenceData(link)
+        verifier = Verifier(link, reference, settings.tls)
+        self.shared = Shared(self._plan, link, reference, verifier)
+        link.statuses = self.statuses
+        for node in link.nodes:
+            self._spawn(link.keep_reporting(node))
+        await _until_connected(link)
+        await reference.load()
+        self._spawn(reference.follow())
+        self._spawn(verifier.keep_checking())
+        self._spawn(self._keep_flushing())
+        if settings.metrics_listen:
+            from exchange.services.runtime.monitoring import serve_monitoring
+
+            self._cleanup.callback((await serve_monitoring(self)).close)
+        for name in self._plan.services:
+            self.runners[name] = Runner(name, self.shared)
+
+    async def settle(self, timeout_s: float) -> None:
+        """Wait until no service is still starting, and the cluster knows their state."""
+        deadline = time.monotonic() + timeout_s
+        while time.monotonic() < deadline:
+            if all(runner.context.state != "starting" for runner in self.runners.values()):
+                break
+            await asyncio.sleep(POLL_S)
+        await self.shared.link.report()
+
+    async def watch(self, timeout_s: float) -> None:
+        """Wait for a while. Raises what ended a shared task; the process cannot go on then."""
+        first = asyncio.FIRST_COMPLETED
+        for task in (await asyncio.wait(self._tasks, timeout=timeout_s, return_when=first))[0]:
+            task.result()
+
+    def statuses(self) -> list[ServiceStatus]:
+        """The health of each service."""
+        return [runner.status() for runner in self.runners.values()]
+
+    @property
+    def endpoints(self) -> dict[str, str]:
+        """Endpoints by protocol; a service's gRPC port is under `NAME-grpc`."""
+        return {
+            f"{name}-grpc" if protocol == "grpc" else protocol: endpoint
+            for name, runner in self.runners.items()
+            for protocol, endpoint in runner.context.endpoints.items()
+        }
+
+    async def stop(self) -> None:
+        """Stop the services, deregister and disconnect."""
+        await asyncio.gather(*(runner.stop() for runner in self.runners.values()))
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        with suppress(TimeoutError):  # the cluster may have stopped first
+            await asyncio.wait_for(self._flush(), 2 * REPORT_S)
+        await self._cleanup.aclose()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        self._tasks.append(asyncio.create_task(work))
+
+    async def _keep_flushing(self) -> None:
+        while True:
+            await asyncio.sleep(REPORT_S)
+            await self._flush()
+
+    async def _flush(self) -> None:
+        for runner in list(self.runners.values()):
+            await runner.reporter.flush()
+
+    async def _lock(self, data_dir: Path) -> str:
+        """Lock the directory. Returns an id that survives a restart, but not a copy."""
+        try:
+            await asyncio.to_thread(data_dir.mkdir, 0o700, parents=True, exist_ok=True)
+            path = (data_dir / "instance").resolve()
+            file = self._cleanup.enter_context(path.open("a+"))
+        except OSError as error:
+            raise OperatorFault(f"data_dir {data_dir}: {error.strerror}") from error
+        deadline = time.monotonic() + LOCK_S  # a predecessor may still be stopping
+        while True:
+            with suppress(BlockingIOError):
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            if time.monotonic() > deadline:
+                raise OperatorFault(f"another service process uses {data_dir}; give another --data")
+            await asyncio.sleep(POLL_S)
+        if not path.stat().st_size:
+            file.write(secrets.token_hex(16))
+        file.seek(0)
+        return f"{socket.gethostname()}-{hash_secret(f'{path}/{file.read()}')[:8]}"
+
+
+async def _until_connected(link: ClusterLink) -> None:
+    warn_at = time.monotonic() + PATIENCE_S
+    while not link.latest.auth_mode:
+        is_late = time.monotonic() > warn_at
+        refused = [node.problem for node in link.nodes if node.is_refused]
+        if refused and (is_late or len(refused) == len(link.nodes)):
+            raise OperatorFault(
+                "the cluster refuses the services; set cluster.token_file to the token of an "
+                f"operator or of a user with role service ({refused[0]})"
+            )
+        if is_late:
+            warn_at += 6 * PATIENCE_S
+            for node in link.nodes:
+                log.warning("waiting for %s: %s", node.client.endpoints[0], node.problem)
+        await asyncio.sleep(POLL_S)

@@ -1,0 +1,75 @@
+"""The lease that keeps two copies of a service from both acting."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
+from exchange.client import ClientError
+from exchange.errors import NotServing
+from exchange.services.runtime.cluster_link import RETRY_S, ClusterLink
+
+RENEWALS = 8
+"""Per lease period. The holder gives up one such interval before the period ends."""
+
+RELEASE_S = 1.0
+REFUSED_S = 2.0
+
+
+class Lease:
+    """One service's lease. `version` is its fencing token."""
+
+    def __init__(self, link: ClusterLink, name: str) -> None:
+        self.version = 0
+        self._link, self._name = link, name
+        self._interval_s = REFUSED_S
+        self._valid_until = 0.0
+
+    async def acquire(self, alarm: Callable[[str], None], on_taken: Callable[[], None]) -> None:
+        """Wait until this process holds the lease."""
+        while True:
+            try:
+                is_held = await self._hold()
+                alarm("")
+                if is_held:
+                    return
+            except ClientError as error:
+                alarm(f"cannot take its lease: {error.message}")
+            on_taken()
+            await asyncio.sleep(self._interval_s)
+
+    async def keep(self) -> None:
+        """Renew until cancelled. Raises NotServing before another copy can take over."""
+        version, pause_s, why = self.version, self._interval_s, "the primary does not answer"
+        while True:
+            try:
+                async with asyncio.timeout(self._valid_until - time.monotonic()):
+                    await asyncio.sleep(pause_s)
+                    if not await self._hold() or self.version != version:
+                        raise NotServing("LEASE_LOST", "another copy has taken over the lease")
+                pause_s = self._interval_s
+            except ClientError as error:
+                pause_s, why = RETRY_S, error.message
+            except TimeoutError:
+                raise NotServing("LEASE_LOST", f"the lease has run out: {why}") from None
+
+    async def release(self) -> None:
+        """Let another copy take over at once. If this fails, the lease runs out instead."""
+        with suppress(ClientError, TimeoutError):
+            async with asyncio.timeout(RELEASE_S):
+                await self._hold(release=True)
+
+    async def _hold(self, *, release: bool = False) -> bool:
+        link, sent_at = self._link, time.monotonic()
+        request = pb.HoldLeaseRequest(name=self._name, instance=link.instance, release=release)
+        client = link.client.view()
+        client.timeout_s = REFUSED_S
+        answer: pb.HoldLeaseResponse = await client.api(RuntimeServiceStub).HoldLease(request)
+        self._interval_s = answer.duration_ms / 1000 / RENEWALS
+        self._valid_until = sent_at + self._interval_s * (RENEWALS - 1)
+        self.version = answer.version
+        return answer.holder == link.instance

@@ -1,0 +1,77 @@
+"""The main function of a service process."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import json
+import signal
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import uvloop
+
+from exchange.errors import OperatorFault
+from exchange.files.text import replace_text
+from exchange.gateway.access.open_files import raise_open_files
+from exchange.services.runtime.host import ServiceHost
+from exchange.services.runtime.settings import Plan
+
+SETTLE_S = 20.0
+WATCH_S = 1.0
+
+
+def serve(
+    plan: Plan, endpoints_file: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+) -> None:
+    """Run services until SIGINT or SIGTERM. Raises OperatorFault and ClientError.
+
+    Args:
+        plan: what to run.
+        endpoints_file: kept current while the process runs.
+        on_ready: gets the lines that describe the started services.
+        supervised: also stop when stdin closes, and keep running if a service cannot start.
+    """
+
+    async def main() -> None:
+        loop, host = asyncio.get_running_loop(), ServiceHost(plan)
+        work = loop.create_task(_run(host, endpoints_file, on_ready, supervised=supervised))
+        for number in (signal.SIGINT, signal.SIGTERM):
+            loop.add_signal_handler(number, work.cancel)
+        if supervised:
+            loop.add_reader(sys.stdin, lambda: (loop.remove_reader(sys.stdin), work.cancel()))
+        try:
+            with suppress(asyncio.CancelledError):
+                await work
+        finally:
+            await host.stop()
+
+    raise_open_files()
+    uvloop.run(main())
+
+
+async def _run(
+    host: ServiceHost, path: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+) -> None:
+    await host.start()
+    await host.settle(SETTLE_S)
+    gc.freeze()
+    lines = [f"  {key:<8} {to}" for key, to in host.endpoints.items() if not key.endswith("-grpc")]
+    for name, runner in host.runners.items():
+        if isinstance(runner.error, OperatorFault) and not supervised:
+            raise OperatorFault(f"{name}: {runner.error}")
+        lines += [f"alarm on service {name}: {text}" for text in runner.context.alarms.values()]
+        lines += runner.context.announcements
+    written = None
+    try:
+        while True:
+            if host.endpoints != written:
+                replace_text(path, json.dumps(host.endpoints, indent=2) + "\n")
+                if written is None:
+                    on_ready([f"services: {', '.join(host.runners) or 'none'}", *lines])
+                written = host.endpoints
+            await host.watch(WATCH_S)
+    finally:
+        await asyncio.to_thread(path.unlink, missing_ok=True)

@@ -1,0 +1,91 @@
+"""Runs one service, restarts it after a failure, and describes its health."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import time
+from typing import Any
+
+from exchange import __version__
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.client import ClientError
+from exchange.errors import NotServing, OperatorFault
+from exchange.services.runtime.access_events import AccessReporter
+from exchange.services.runtime.context import Context, Shared
+
+BACKOFF_S_FIRST = 0.5
+BACKOFF_S_MAX = 30.0
+ALARM_CHARS_MAX = 1000
+
+
+class Runner:
+    """One service of a process.
+
+    Attributes:
+        context: of the current or last run.
+        error: why the last failed run ended.
+    """
+
+    def __init__(self, name: str, shared: Shared) -> None:
+        self.name = name
+        self.reporter = AccessReporter(shared.link, name)
+        self.context: Context[Any] = Context(name, shared, self.reporter.log)
+        self.error: BaseException | None = None
+        self._shared = shared
+        self._restarts = 0
+        self._stopping = asyncio.Event()
+        self._task = asyncio.create_task(self._run(), name=name)
+
+    async def stop(self) -> None:
+        """Stop the service and wait for its cleanup."""
+        self._stopping.set()
+        self.context.failure.cancel()
+        await self._task
+
+    def status(self) -> ServiceStatus:
+        """The service's row in `exctl status`."""
+        ctx = self.context
+        return ServiceStatus(
+            name=self.name,
+            state=ctx.state,
+            healthy=ctx.state in {"running", "standby"} and not ctx.alarms,
+            endpoints=ctx.endpoints,
+            seq=ctx.seq,
+            alarms=[text[:ALARM_CHARS_MAX] for text in ctx.alarms.values()],
+            pid=os.getpid(),
+            version=__version__,
+            restarts=self._restarts,
+        )
+
+    async def _run(self) -> None:
+        backoff_s = BACKOFF_S_FIRST
+        while not self._stopping.is_set():
+            ctx, began = self.context, time.monotonic()
+            ctx.spawn(self._shared.plan.services[self.name].run(ctx))
+            await asyncio.wait([ctx.failure])
+            if not ctx.failure.cancelled():
+                self._failed(ctx.failure.result())
+            try:
+                await ctx.close()
+            except Exception as error:  # outermost: the other services keep running
+                self._failed(error)
+            if time.monotonic() - began > BACKOFF_S_MAX:
+                backoff_s = BACKOFF_S_FIRST
+            try:
+                await asyncio.wait_for(self._stopping.wait(), backoff_s)
+            except TimeoutError:
+                backoff_s = min(2 * backoff_s, BACKOFF_S_MAX)
+                self.context = Context(self.name, self._shared, self.reporter.log)
+
+    def _failed(self, error: BaseException) -> None:
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        ctx, self.error = self.context, error
+        self._restarts += 1
+        is_expected = isinstance(error, OperatorFault | NotServing | ClientError)
+        if not is_expected:
+            ctx.log.error("the service failed", exc_info=error)
+        ctx.state = "failed"
+        ctx.alarm("failed", str(error) if is_expected else repr(error))
+        self._shared.link.report_soon()

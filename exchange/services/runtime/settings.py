@@ -1,0 +1,102 @@
+"""The configuration of a service process: shared keys, and one table per service."""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import msgspec
+
+from exchange.config.address import parse_address
+from exchange.config.node_config import TlsConfig
+from exchange.errors import OperatorFault
+from exchange.files import documents
+from exchange.services.runtime.definition import Service, load_service, service_names
+
+
+class ClusterAccess(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How the services authenticate to the cluster, as an operator or a user with role service.
+
+    Attributes:
+        token_file: holds a bearer token or KEY:SECRET.
+        ca_file: the authority of the nodes' certificates; turns TLS on.
+        certificate_file, key_file: a client certificate.
+    """
+
+    token_file: str = ""
+    ca_file: str = ""
+    certificate_file: str = ""
+    key_file: str = ""
+
+
+class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One service process. Relative paths start at the configuration file's directory.
+
+    Attributes:
+        endpoints: HOST:PORT of every data node, as a list or with commas.
+        data_dir: holds one directory per service. Only one process can use it.
+        advertise_host: the name under which clients reach this host; "" = the listening address.
+        metrics_listen: HOST:PORT of /metrics and /healthz; "" = none.
+        grpc_listen: HOST:PORT of a service's gRPC API, by service; default: a free loopback port.
+        cluster: credentials for the cluster.
+        tls: for every listener of the services. Required beyond loopback.
+    """
+
+    endpoints: str | tuple[str, ...] = "127.0.0.1:7001"
+    data_dir: str = "var/services"
+    advertise_host: str = ""
+    metrics_listen: str = ""
+    grpc_listen: dict[str, str] = {}
+    cluster: ClusterAccess = ClusterAccess()
+    tls: TlsConfig = TlsConfig()
+
+
+class Plan(NamedTuple):
+    """What a process runs. `settings` also has an attribute with each service's table."""
+
+    services: Mapping[str, Service]
+    settings: Settings
+    base: Path
+
+
+def make_plan(
+    services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str = "settings"
+) -> Plan:
+    """Check a configuration, including the tables of services that run elsewhere."""
+    known = {name: load_service(name) for name in service_names() if name in table} | {**services}
+    fields = [(name, service.config, None) for name, service in known.items()]
+    kind: Any = msgspec.defstruct("Settings", fields, bases=(Settings,))
+    try:
+        settings: Settings = documents.convert({name: {} for name in known} | {**table}, kind)
+    except OperatorFault as error:
+        raise OperatorFault(f"{source}: {error}") from error
+    for name, address in settings.grpc_listen.items():
+        if name not in known:
+            load_service(name)
+        parse_address(f"grpc_listen.{name}", address)
+    placed: dict[str, Any] = {"data_dir": str(base / settings.data_dir)}
+    for key in ("cluster", "tls"):
+        part = getattr(settings, key)
+        if bool(part.certificate_file) != bool(part.key_file):
+            raise OperatorFault(f"{source}: give both {key}.certificate_file and {key}.key_file")
+        files = msgspec.structs.asdict(part).items()
+        placed[key] = type(part)(**{name: str(base / path) for name, path in files if path})
+    return Plan(services, msgspec.structs.replace(settings, **placed), base)
+
+
+def apply_overrides(table: dict[str, Any], overrides: Sequence[str]) -> None:
+    """Apply KEY=VALUE pairs with dotted keys. A value that is not TOML is taken as a string."""
+    for override in overrides:
+        key, equals, text = override.partition("=")
+        *parents, last = key.strip().split(".")
+        place: Any = table
+        for parent in parents:
+            place = place.setdefault(parent, {}) if isinstance(place, dict) else None
+        if not equals or not isinstance(place, dict):
+            raise OperatorFault(f"--set {override!r} must look like web.listen=127.0.0.1:8080")
+        try:
+            place[last] = tomllib.loads(f"value = {text}")["value"]
+        except tomllib.TOMLDecodeError:
+            place[last] = text.strip()

@@ -1,0 +1,140 @@
+"""A service's SQL database: migrations, and results saved together with the stream position."""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import sqlalchemy as sa
+
+from exchange.client.events import Position
+from exchange.errors import OperatorFault
+
+if TYPE_CHECKING:
+    from alembic.operations import Operations
+
+T = TypeVar("T")
+Migration = Callable[["Operations"], None]
+
+STATE = sa.Table(
+    "service_state",
+    sa.MetaData(),
+    sa.Column("service", sa.String(64), primary_key=True),
+    sa.Column("schema_version", sa.Integer, nullable=False, default=0),
+    sa.Column("seq", sa.BigInteger, nullable=False, default=0),
+    sa.Column("ts_ns", sa.BigInteger, nullable=False, default=0),
+)
+
+
+class Store:
+    """Runs transactions off the event loop: writes in order on one thread, reads beside them.
+
+    Attributes:
+        position: up to where the stream's results are stored.
+    """
+
+    def __init__(
+        self, name: str, url: str | sa.URL, on_stored: Callable[[Position], None] = lambda _: None
+    ) -> None:
+        self.name = name
+        self.position = Position()
+        self.engine = _engine(name, url)
+        self._on_stored = on_stored
+        self._writer = ThreadPoolExecutor(1, f"{name}-store")
+
+    async def migrate(self, migrations: Sequence[Migration]) -> None:
+        """Apply the migrations that the database lacks, all or none, and load the position."""
+        try:
+            self.position = await self.write(lambda db: self._migrate(db, migrations))
+        except sa.exc.DatabaseError as error:
+            raise OperatorFault(f"cannot open {self.engine.url}: {error.orig}") from error
+
+    async def read(self, work: Callable[[sa.Connection], T]) -> T:
+        """Run `work` on a consistent view."""
+
+        def run() -> T:
+            with self.engine.connect() as db:
+                if db.dialect.name == "postgresql":
+                    db.execution_options(isolation_level="REPEATABLE READ")
+                return work(db)
+
+        return await asyncio.to_thread(run)
+
+    async def write(
+        self, work: Callable[[sa.Connection], T], *, position: Position | None = None
+    ) -> T:
+        """Run `work` in a transaction that also saves `position`, if given."""
+
+        def run() -> T:
+            with self.engine.begin() as db:
+                if position is not None:
+                    self._advance(db, position)
+                result = work(db)
+            self.position = position or self.position
+            return result
+
+        result = await asyncio.get_running_loop().run_in_executor(self._writer, run)
+        if position is not None:
+            self._on_stored(position)
+        return result
+
+    async def close(self) -> None:
+        """Finish the running write and disconnect."""
+        await asyncio.to_thread(self._writer.shutdown)
+        self.engine.dispose()
+
+    def _advance(self, db: sa.Connection, position: Position) -> None:
+        row = STATE.update().where(STATE.c.service == self.name, STATE.c.seq == self.position.seq)
+        if not db.execute(row.values(position._asdict())).rowcount:
+            raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
+
+    def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> Position:
+        if db.dialect.name == "postgresql":  # services may share a database and start together
+            db.execute(sa.select(sa.func.pg_advisory_xact_lock(zlib.crc32(STATE.name.encode()))))
+        STATE.create(db, checkfirst=True)
+        own = STATE.c.service == self.name
+        if db.execute(STATE.select().where(own)).first() is None:
+            db.execute(STATE.insert().values(service=self.name))
+        state = db.execute(STATE.select().where(own)).one()
+        if state.schema_version > len(migrations):
+            raise OperatorFault(
+                f"{self.engine.url} has schema version {state.schema_version}, but this release "
+                f"knows only {len(migrations)}; run the newer release"
+            )
+        for migration in migrations[state.schema_version :]:
+            from alembic.migration import MigrationContext
+            from alembic.operations import Operations
+
+            migration(Operations(MigrationContext.configure(db)))
+        db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
+        return Position(state.seq, state.ts_ns)
+
+
+def _engine(name: str, address: str | sa.URL) -> sa.Engine:
+    try:
+        url = sa.make_url(address)
+        if url.drivername in {"postgres", "postgresql"}:
+            url = url.set(drivername="postgresql+psycopg")
+        is_sqlite = url.get_backend_name() == "sqlite"
+        engine = sa.create_engine(url, hide_parameters=True, pool_pre_ping=not is_sqlite)
+    except (sa.exc.ArgumentError, ValueError) as error:
+        raise OperatorFault(
+            f"{name}.database must be postgresql://USER@HOST/NAME or sqlite:///PATH"
+        ) from error
+    except ImportError as error:
+        raise OperatorFault(
+            f"{name}.database needs {error.name}: pip install 'lockstep-exchange[postgres]'"
+        ) from error
+    if is_sqlite:
+        sa.event.listen(engine, "connect", _configure_sqlite)
+        sa.event.listen(engine, "begin", lambda db: db.exec_driver_sql("BEGIN"))
+    return engine
+
+
+def _configure_sqlite(connection: Any, _record: object) -> None:
+    connection.isolation_level = None  # the driver's own BEGIN leaves out DDL and SELECT
+    for pragma in ("journal_mode=WAL", "synchronous=FULL", "foreign_keys=ON", "busy_timeout=30000"):
+        connection.execute(f"PRAGMA {pragma}")

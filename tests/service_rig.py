@@ -1,0 +1,138 @@
+"""One node and any services, all on the test's event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from contextlib import AsyncExitStack, asynccontextmanager
+
+from msgspec.structs import replace
+
+from cli.local.demo_setup import set_up
+from exchange.client import AsyncClient
+from exchange.config.node_config import AuthConfig, NodeConfig
+from exchange.node.composition import Node
+from exchange.services.runtime.definition import load_service
+from exchange.services.runtime.host import ServiceHost
+from exchange.services.runtime.runner import Runner
+from exchange.services.runtime.settings import make_plan
+
+TIMEOUT_S = 60
+TOKENS = {"root": "operator", **dict.fromkeys(("alice", "bob", "mm1", "mm2"), "member")}
+"""With `secure`, the token of NAME is "NAME-token"."""
+
+
+async def eventually(condition):
+    """The first true result of a plain or async function."""
+    async with asyncio.timeout(TIMEOUT_S):
+        while True:
+            result = condition()
+            if result := await result if asyncio.iscoroutine(result) else result:
+                return result
+            await asyncio.sleep(0.02)
+
+
+class Venue:
+    def __init__(self, path, cleanup, secure):
+        self.path, self.cleanup, self.secure = path, cleanup, secure
+        self.faults = []
+
+    @property
+    def endpoints(self):
+        return self.host.endpoints
+
+    def client(self, member=None, *, token=None, **options):
+        """A client that closes with the venue; anonymous without a member or token."""
+        token = token or (f"{member}-token" if self.secure and member else None)
+        options.setdefault("timeout", TIMEOUT_S)
+        client = AsyncClient(self.endpoint, member=member, token=token, **options)
+        self.cleanup.push_async_callback(client.close)
+        return client
+
+    async def api_key(self, member="", **options):
+        made = await self.admin.create_api_key(member=member, **options)
+        return made.key, made.secret
+
+    async def user_token(self, name, role, **options):
+        """Add a user; returns KEY:SECRET with all scopes."""
+        await self.admin.create_user(name, role, **options)
+        return ":".join(await self.api_key(user=name, scopes=("trade", "operate")))
+
+    def context(self, name):
+        return self.host.runners[name].context
+
+    async def caught_up(self):
+        """Wait until every service has processed all events so far."""
+        seq = self.node.core.last_seq
+        await self.host.shared.reference.reach(seq)
+        runners = self.host.runners.values()
+        await eventually(
+            lambda: all(r.context.seq is None or r.context.seq >= seq for r in runners)
+        )
+        _raise_failures(self.host)
+
+    async def stop(self, name):
+        await self.host.runners[name].stop()
+
+    async def restart(self, name):
+        await self.stop(name)
+        self.host.runners[name] = Runner(name, self.host.shared)
+        await self.host.settle(TIMEOUT_S)
+
+    async def start_node(self, config):
+        self.node = Node(config, on_fault=self.faults.append)
+        await self.node.start()
+        self.endpoint = self.node.endpoint
+
+    async def stop_node(self):
+        await self.node.stop()
+
+    async def restart_node(self):
+        await self.stop_node()
+        await self.start_node(replace(self.node.config, listen=self.endpoint))
+
+    async def start_services(self, *names, config=None, **defined):
+        """Start a set of services; a further set needs its own `data_dir` in `config`."""
+        table = {"endpoints": self.endpoint, "data_dir": "services", **(config or {})}
+        if self.secure:
+            table.setdefault("cluster", {"token_file": "root.token"})
+        services = {name: load_service(name) for name in names} | defined
+        host = ServiceHost(make_plan(services, table, self.path))
+        self.cleanup.push_async_callback(host.stop)
+        await host.start()
+        await host.settle(TIMEOUT_S)
+        return host
+
+
+@asynccontextmanager
+async def venue(path, *names, config=None, secure=False, demo=True, node=None, **defined):
+    """A running venue. A service's failure fails the test, unless it resets `runner.error`."""
+    async with AsyncExitStack() as cleanup:
+        rig = Venue(path, cleanup, secure)
+        options = {"auth": _token_auth(path) if secure else AuthConfig(), **(node or {})}
+        await rig.start_node(NodeConfig(str(path / "node"), listen="127.0.0.1:0", **options))
+        cleanup.push_async_callback(rig.stop_node)
+        rig.admin = rig.client(operator="root", token="root-token" if secure else None)
+        if demo:
+            await set_up(rig.admin)
+        rig.host = await rig.start_services(*names, config=config, **defined)
+        _raise_failures(rig.host)
+        yield rig
+        await rig.host.watch(0)
+        _raise_failures(rig.host)
+    assert not rig.faults, rig.faults
+
+
+def _raise_failures(host):
+    for runner in host.runners.values():
+        if runner.error is not None:
+            raise runner.error
+
+
+def _token_auth(path):
+    (path / "root.token").write_text("root-token")
+    with (path / "tokens.toml").open("w") as file:
+        for name, role in TOKENS.items():
+            digest = hashlib.sha256(f"{name}-token".encode()).hexdigest()
+            file.write(f'[[token]]\nname = "{name}"\nrole = "{role}"\nsha256 = "{digest}"\n')
+    return AuthConfig("token", str(path / "tokens.toml"))
