@@ -71,6 +71,7 @@ TABLE = {
     "encryption": Lazy(
         HERE + "operations.encryption", "encryption", "Encryption at rest: keygen, enable, rotate."
     ),
+    "fix": Lazy(HERE + "operations.fix", "fix", "FIX sessions: sessions, reset, disconnect, log."),
     "digest": Lazy(HERE + "operations.digest", "digest", "Digests of state and events."),
     "pki": Lazy(
         HERE + "operations.pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."

@@ -41,6 +41,10 @@ RULES: dict[str, dict[P, str]] = {
     "HistoryService": {
         P.AUDIT_READ: "ListHistoryFiles ReadHistoryFile",
     },
+    "FixService": {
+        P.VENUE_READ: "ListFixSessions GetFixLog",
+        P.MEMBER_ADMIN: "ResetFixSession DisconnectFixSession",
+    },
     "LedgerService": {
         P.ACCOUNT_READ: "ListLedgerEntries GetLedgerBalances",
     },
