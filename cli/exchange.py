@@ -1,7 +1,4 @@
-"""`exchange`: runs nodes on this machine.
-
-Room: the group and its table; each verb is in `cli/commands`.
-"""
+"""`exchange`: set up and run nodes."""
 
 from __future__ import annotations
 
@@ -12,6 +9,8 @@ from cli.framework.lazy_group import Lazy, LazyGroup
 TABLE = {
     "up": Lazy("cli.commands.local.up", "up_command", "Start the exchange on this machine."),
     "down": Lazy("cli.commands.local.down", "down_command", "Stop it; the data stays."),
+    "init": Lazy("cli.commands.local.init", "init_command", "Write configs for a TLS cluster."),
+    "config": Lazy("cli.commands.local.init", "config", "Check node configs."),
     "serve": Lazy("cli.commands.local.serve", "serve_command", "Run one node as configured."),
     "service": Lazy("cli.commands.local.service", "service", "Run services: web, FIX and more."),
     "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),

@@ -1,7 +1,4 @@
-"""`exctl`: operates an exchange over gRPC, or reads a data directory offline.
-
-Room: the group, its table of nouns and the global options; each noun is in `cli/commands`.
-"""
+"""`exctl`: operate an exchange over gRPC, or read a data directory offline."""
 
 from __future__ import annotations
 
@@ -17,26 +14,24 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors ar
 HERE = "cli.commands."
 TABLE = {
     "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
-    "cluster": Lazy(
-        HERE + "operations.cluster", "cluster", "Who leads: status, wait, transfer, fence ..."
-    ),
+    "cluster": Lazy(HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
     "apikey": Lazy(HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."),
     "user": Lazy(HERE + "access.user", "user", "Users and their roles."),
+    "apply": Lazy(HERE + "market.venue", "apply", "Make the exchange match a venue file."),
+    "export": Lazy(HERE + "market.venue", "export", "Write a venue file or a template."),
     "instrument": Lazy(
-        HERE + "market.instrument", "instrument", "What can be traded: add, list ..."
+        HERE + "market.instrument", "instrument", "Instruments: add, import, list ..."
     ),
-    "member": Lazy(
-        HERE + "accounts.member", "member", "Trading firms: add, list, disable, enable."
-    ),
+    "member": Lazy(HERE + "accounts.member", "member", "Trading firms: add, import, list ..."),
     "account": Lazy(
         HERE + "accounts.account", "account", "Accounts of a member: add, list, show ..."
     ),
     "order": Lazy(HERE + "trading.order", "order", "Orders: submit, cancel, replace, show ..."),
     "book": Lazy(HERE + "trading.book", "book", "The displayed book of an instrument."),
     "trades": Lazy(HERE + "trading.trades", "trades", "Trades of an instrument, newest first."),
-    "positions": Lazy(HERE + "trading.positions", "positions", "Positions other than zero."),
+    "positions": Lazy(HERE + "trading.positions", "positions", "Open positions."),
     "ledger": Lazy(HERE + "accounts.ledger", "ledger", "The ledger: entries, balances."),
     "watch": Lazy(HERE + "trading.watch", "watch", "Follow a book, trades, status, executions."),
     "session": Lazy(HERE + "market.session", "session", "The trading session: open, close."),
@@ -49,17 +44,17 @@ TABLE = {
         HERE + "market.schedule", "schedule", "Schedules: generate, set, show, clear."
     ),
     "halt": Lazy(HERE + "market.halt", "halt", "Halt trading."),
-    "resume": Lazy(HERE + "market.halt", "resume", "Resume what was halted."),
+    "resume": Lazy(HERE + "market.halt", "resume", "Resume trading."),
     "kill": Lazy(HERE + "accounts.kill", "kill", "Kill switches: engage, release, status."),
     "limits": Lazy(HERE + "accounts.limits", "limits", "Limits of accounts, members, instruments."),
     "margin": Lazy(HERE + "accounts.margin", "margin", "Margin of accounts: show, set."),
-    "cash": Lazy(HERE + "accounts.cash", "cash", "Money and securities of accounts."),
+    "cash": Lazy(HERE + "accounts.cash", "cash", "Deposits and withdrawals."),
     "fees": Lazy(HERE + "accounts.fees", "fees", "Maker and taker fees: set, show."),
     "restrict": Lazy(HERE + "accounts.restrict", "restrict", "The restricted list."),
     "bust": Lazy(HERE + "trading.bust", "bust", "Undo a trade."),
     "correct": Lazy(HERE + "trading.bust", "correct", "Correct a trade."),
     "emergency": Lazy(HERE + "market.emergency", "emergency", "The emergency market close."),
-    "cancel-all": Lazy(HERE + "trading.cancel_all", "cancel_all", "Cancel open orders of anyone."),
+    "cancel-all": Lazy(HERE + "trading.cancel_all", "cancel_all", "Cancel any member's orders."),
     "journal": Lazy(
         HERE + "operations.journal", "journal", "The log of a data directory: verify, dump."
     ),
@@ -76,9 +71,7 @@ TABLE = {
     "pki": Lazy(
         HERE + "operations.pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."
     ),
-    "context": Lazy(
-        HERE + "local.context", "context", "Exchanges of config.toml: list, show, use."
-    ),
+    "context": Lazy(HERE + "local.context", "context", "Saved connections: add, list, show, use."),
     "completion": Lazy(
         HERE + "local.completion", "completion", "Completion for bash, zsh or fish."
     ),
@@ -95,13 +88,13 @@ TABLE = {
 def main() -> None:
     """Operate an exchange.
 
-    Settings: flag, else EXCTL_*, else the context of ~/.config/exctl/config.toml, else the exchange
-    that runs in ./var/data, else 127.0.0.1:7001. What --context names goes before EXCTL_*; `exctl
-    context show` tells what is in force. Global options may also follow the verb.
+    Each setting comes from a flag, else EXCTL_*, else the context in ~/.config/exctl/config.toml.
+    --context overrides EXCTL_*. The default endpoint is the exchange in ./var/data, else
+    127.0.0.1:7001. `exctl context show` prints the result. Global options may follow the command.
 
     \b
     Exit status: 0 done, 1 refused, 2 usage, 3 not reachable, 4 not allowed,
-    5 unhealthy or damaged, 6 not confirmed, 74 answer not written, 130 interrupted.
+    5 unhealthy or damaged, 6 not confirmed, 74 output not written, 130 interrupted.
 
     \b
     Examples:

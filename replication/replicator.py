@@ -13,7 +13,6 @@ Threads: `append` one thread; everything else any.
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import Final
@@ -31,6 +30,7 @@ from replication.protocol.replica_status import ReplicaStatus
 from replication.protocol.timing import NS_PER_S
 from replication.register import ConsensusRegister
 from replication.snapshot_port import SnapshotPort
+from storage.platform import monotonic_ns
 
 TICK_S: Final = 0.025
 """How often the machine is told the time: each tick wakes a thread in every node, which costs some
@@ -66,7 +66,7 @@ class Replicator(GuardedReplica):
         snapshots: SnapshotPort,
         *,
         hooks: Hooks,
-        clock_ns: Callable[[], int] = lambda: time.clock_gettime_ns(time.CLOCK_BOOTTIME),
+        clock_ns: Callable[[], int] = monotonic_ns,
     ) -> None:
         super().__init__(
             replica, journal, links, register, snapshots, hooks=hooks, clock_ns=clock_ns

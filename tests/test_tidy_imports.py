@@ -41,6 +41,7 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "exchange.sequencer",
     ),
     "exchange.api": (),
+    "exchange.venue": (*CORE, "exchange.client", "exchange.gateway", "exchange.schedule"),
     "exchange.client": ("exchange.api", "exchange.model"),
     "exchange.sim": (*CORE, "exchange.scenario"),
     "exchange.services": (  # never the node, storage or replication
@@ -100,6 +101,7 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "exchange.scenario",
         "exchange.schedule",
         "replication.raft.records",  # `exctl journal verify`
+        "exchange.venue",
         "storage",  # offline verbs
     ),
     "chaos.sim": (*CORE, "exchange.sequencer", "replication", "storage"),  # no process, no socket
@@ -123,7 +125,7 @@ LIBRARIES: dict[str, str] = {
     "grpc_health": r"exchange\.(services|gateway|client|node)(\.\w+)*",
     "grpc_reflection": r"exchange\.(services|gateway|node)(\.\w+)*",
     "grpc_status": r"exchange\.(services|gateway|client)(\.\w+)*",
-    "google.protobuf": r"exchange\.(services|gateway|client|api)(\.\w+)*|replication(\.\w+)+",
+    "google.protobuf": r"exchange\.(venue|services|gateway|client|api)(\.\w+)*|replication(\.\w+)+",
     "google.rpc": r"exchange\.(services|gateway|client)(\.\w+)*",
     "click": r"cli(\.\w+)*",
     "cryptography": r"storage\.encryption\.\w+|"

@@ -46,12 +46,16 @@ class LazyGroup(click.Group):
             name, value = word.split("=", 1) if word[:2] == "--" and "=" in word else (before, word)
             if not value.strip() and name not in MAY_BE_EMPTY and not ctx.resilient_parsing:
                 ctx.fail(f"the argument after {name!r} is empty; is a shell variable unset?")
-        return super().parse_args(ctx, [*args[1:], "--help"] if args[:1] == ["help"] else args)
+        return super().parse_args(ctx, args)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Suggest close names for a mistyped command."""
+        """Suggest close names for a mistyped command; `help X` is `X --help`."""
+        if args == ["help"]:
+            self.parse_args(ctx, ["--help"])
+        elif args[0] == "help":
+            args = [*args[1:], "--help"]
         try:
             return super().resolve_command(ctx, args)
         except click.NoSuchCommand:

@@ -12,7 +12,7 @@ KINDS = {
     "UNKNOWN_SYMBOL": ("instrument",),
     "UNKNOWN_MEMBER": ("member",),
     "UNKNOWN_PRINCIPAL": ("member",),
-    "UNKNOWN_ACCOUNT": ("account",),
+    "UNKNOWN_ACCOUNT": ("member", "account"),
     "UNKNOWN_TARGET": ("instrument", "member", "account"),
 }
 

@@ -1,7 +1,6 @@
-"""What several nodes tell about one cluster, put together.
+"""Query every endpoint and merge the answers into one view of the cluster.
 
-Room: asking every endpoint and merging the answers; nothing is printed here. A node tells best of
-itself; of one that does not answer, what the primary tells is taken, and it is not healthy.
+A node that does not answer is shown as unhealthy, with the primary's information about it.
 """
 
 from __future__ import annotations

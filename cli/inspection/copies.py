@@ -1,8 +1,4 @@
-"""Two places where a copy of the exchange is found: a running node, and a data directory.
-
-Room: reading what `first_difference.py` compares. A node is asked over the API; a directory is read
-offline, also while its node runs.
-"""
+"""Read a running node or a data directory for `first_difference.py`."""
 
 from __future__ import annotations
 

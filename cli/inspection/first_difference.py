@@ -1,8 +1,6 @@
-"""Where two copies of the exchange part: the first entry whose events differ, the first object.
+"""Find where two copies of the exchange diverge.
 
-Room: the search, on any two copies; where they are (a running node, a data directory) is
-`copies.py`. Events are compared by digests of ranges, halved until one entry is left; if all events
-both have are equal, the states are compared row by row.
+Bisects over digests of event ranges. If all shared events match, compares the state row by row.
 """
 
 from __future__ import annotations

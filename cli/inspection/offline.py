@@ -1,8 +1,4 @@
-"""A data directory read without the node: the log and the snapshots, changing nothing.
-
-Room: opening the two environments read-only. It works while a node runs. What is damaged is named
-by `storage`; here that becomes exit status 5.
-"""
+"""Read-only access to a data directory, also while its node runs. Damage exits with 5."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The offline check of a node's register journal: its vote, and what the cluster decided.
-
-Room: one file of a data directory, read as the node reads it at its start. `storage.verify` checks
-everything else there; a single node has no such file, an arbiter has nothing else.
-"""
+"""Verify a node's Raft journal offline. `storage.verify` checks the other files."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The trading states of many instruments, asked for a few at a time.
-
-Room: one fan-out for verbs that look at a class or the whole market.
-"""
+"""Fetch the trading states of many instruments with bounded concurrency."""
 
 from __future__ import annotations
 

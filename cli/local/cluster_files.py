@@ -1,14 +1,7 @@
-"""The files of a cluster on this machine: identities, a configuration and a directory per node.
+"""Create and read the files of a local cluster.
 
-Room: laying them out once and reading them back; it starts nothing. A layout is made beside its
-place and moved there whole, so that a start which was interrupted leaves nothing behind.
-
-    DATA/pki/                  authority and identities (cli/security/pki.py)
-    DATA/nodes/NAME/node.toml  configuration
-    DATA/nodes/NAME/node.log   what the process writes
-    DATA/nodes/NAME/data/      the node's data directory
-
-The configurations name all of it relative to themselves: DATA can be moved, copied and restored.
+DATA/pki holds the certificates, and DATA/nodes/NAME each node's node.toml, node.log and data. The
+layout is created atomically and uses relative paths, so DATA can be moved or copied.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""`exchange up --detach`: the same command in a process of its own, waited for until it serves.
-
-Room: starting that process and telling what became of it. Its output goes to DATA/exchange.log.
-"""
+"""`exchange up --detach`: start in the background, log to DATA/exchange.log, wait until ready."""
 
 from __future__ import annotations
 

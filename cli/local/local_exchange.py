@@ -1,8 +1,7 @@
-"""The exchange that runs on this machine: where it is, whether it runs, how it is stopped.
+"""Find and stop the exchange that runs on a data directory.
 
-Room: the file `endpoint.json` in a data directory and the process that holds the directory's lock.
-The lock, which the kernel drops with the process, decides whether an exchange runs; the file only
-tells where. A process is signalled only while it holds the lock of the directory that was named.
+The directory's lock decides whether one is running; `endpoint.json` only says where. A process is
+signalled only while it holds that lock, since a stale pid may have been reused.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Ports of the loopback for nodes that are started and stopped again.
-
-Room: finding free ones. They are below the range from which the system takes the ports of outgoing
-connections: while a node is down its port must not be taken by some client, least of all by one
-that is looking for it.
-"""
+"""Find free loopback ports below the ephemeral range, where no client takes them in a restart."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
-"""The processes of a cluster on this machine: started, watched, started again, stopped.
+"""Start, monitor, restart and stop the node processes of a local cluster.
 
-Room: one process per node; it knows no order and no protocol. A node that was killed by a signal is
-started again after RESTART_S. One that ended by itself is not: it refused to start, or stopped
-because something is broken (fail-stop), and a person must look at its log. Once somebody has
-started it again (`exchange up`, `exchange serve`) it is looked after as before.
+A node killed by a signal restarts after RESTART_S. One that exits by itself stays down until an
+operator starts it, because it failed to start or found a broken invariant.
 """
 
 from __future__ import annotations

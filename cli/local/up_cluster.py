@@ -1,9 +1,7 @@
-"""`exchange up`: a cluster on this machine, a process per node.
+"""`exchange up`: create and supervise a local cluster, one process per node.
 
-Room: lays the cluster out where there is none, watches its processes, waits until a primary serves,
-gives a new exchange its demo members and instruments, tells where everything is. The lock of DATA
-says that this process looks after the cluster; each node has a lock of its own. A node that refuses
-to start does not keep the others from serving; `start_stopped` is its way back.
+The supervisor holds the lock of DATA, and each node its own. A node that fails to start does not
+block the others; `start_stopped` retries it.
 """
 
 from __future__ import annotations

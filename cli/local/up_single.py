@@ -1,7 +1,4 @@
-"""`exchange up --single`: one node in this process.
-
-Room: runs the node, gives a new exchange its demo members and instruments, tells where it is.
-"""
+"""`exchange up --single`: run one node in this process."""
 
 from __future__ import annotations
 

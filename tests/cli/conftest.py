@@ -44,8 +44,10 @@ def running(data: Path) -> Iterator[Up]:
         "up", "--detach", "--no-services", "--single", "--port", "0", "--data", str(data)
     )
     assert done.returncode == 0, done.stderr
-    yield Up(data)
-    down = exchange("down", "--data", str(data))
+    try:
+        yield Up(data)
+    finally:
+        down = exchange("down", "--data", str(data))
     assert down.returncode == 0, down.stderr
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.commands.market.venue import import_members
 from cli.framework.output import enum_name, warn
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from exchange.client.messages import Member
 
 member = noun("member", "Manage members (trading firms).")
+member.add_command(import_members)
 
 
 @member.command("add", cls=Verb)

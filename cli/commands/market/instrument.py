@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.market.venue import import_instruments, write_instruments
 from cli.framework.confirm import confirm
-from cli.framework.output import enum_name
+from cli.framework.output import CSV, enum_name
 from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.verb import (
     App,
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from exchange.client.messages import Instrument
 
 instrument = noun("instrument", "Manage instruments.")
+instrument.add_command(import_instruments)
 
 CLASSES = ("equity", "bond", "future", "option", "crypto")
 STP_MODES = (
@@ -219,6 +221,9 @@ def list_instruments(app: App) -> None:
       exctl -o json instrument list
     """
     found = app.run(lambda client: client.list_instruments())
+    if app.output.form == CSV:
+        write_instruments(app, found)
+        return
     app.output.rows(
         "instruments",
         found,

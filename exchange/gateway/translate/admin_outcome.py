@@ -10,6 +10,7 @@ from exchange.gateway.translate.reports import reject_text
 from exchange.model.batch import Outcome
 from exchange.model.event import AdminAccepted, AdminRejected, Canceled, Expired, PhaseChanged
 from exchange.model.event_scan import kinds_of
+from exchange.model.field_ranges import REQUIREMENTS
 from exchange.model.reject import RejectReason
 
 _REFUSAL = kinds_of(AdminRejected)
@@ -72,4 +73,6 @@ def refusal(number: int, at_fault: str) -> ClientFault:
     is_field = reason is RejectReason.INVALID_FIELD
     detail = _API_FIELDS.get(at_fault, at_fault) if is_field else at_fault
     message = f"{text} ({detail})" if detail else text
+    if is_field and at_fault in REQUIREMENTS:
+        message = f"{detail} {REQUIREMENTS[at_fault]}"
     return ClientFault(reason.name, message, field=detail if is_field else "")

@@ -21,7 +21,6 @@ from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
 from exchange.node.cluster.members import Members
-from exchange.node.cluster.status import resident_bytes
 from exchange.node.market.alarms import Alarms
 from exchange.node.market.telemetry import MetricsServer, VoterCollector
 from exchange.node.process.fail_stop import fail_stop
@@ -32,6 +31,7 @@ from replication.register import RegisterError
 from storage.disk_room import free_bytes
 from storage.errors import DiskFaultError
 from storage.lock import DirectoryLock
+from storage.platform import resident_bytes
 
 log = logging.getLogger("lockstep.node")
 

@@ -6,7 +6,6 @@ orders) is empty in the rows of others: ask that node.
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Sequence
 
@@ -17,8 +16,7 @@ from replication.links.port import Links, LinkState
 from replication.log_view import FENCED, JOINING, PRIMARY, STANDBY
 from replication.protocol.replica_status import PeerStatus, ReplicaStatus
 from replication.replicator import Replicator
-
-PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+from storage.platform import resident_bytes
 
 
 class ClusterStatus:
@@ -112,10 +110,3 @@ def _row(
         may_serve=False,
         connected=not problem,
     )
-
-
-def resident_bytes() -> int:
-    """Memory of this process alone, bytes; the pages of its files are the system's to take back."""
-    with open("/proc/self/statm", encoding="ascii") as file:  # noqa: PTH123 - read 20 times a second
-        _, resident, shared, *_ = map(int, file.read().split())
-        return (resident - shared) * PAGE_BYTES

@@ -1,0 +1,93 @@
+"""`exchange init` and `exchange config check`: prepare a cluster for several hosts."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.framework.params import Whole
+from cli.local.local_exchange import DEFAULT_PORT
+from exchange.errors import OperatorFault
+
+
+@click.command("init")
+@click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+@click.option(
+    "--hosts",
+    required=True,
+    metavar="HOST[:PORT],...",
+    help="DNS names or IP addresses of n1, n2, the arbiter and optionally dr.",
+)
+@click.option(
+    "--port",
+    type=Whole(1, 65_400),
+    default=DEFAULT_PORT,
+    show_default=True,
+    help="API port. Replication uses the port 100 above it.",
+)
+@click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
+def init_command(directory: Path, hosts: str, port: int, context: str | None) -> None:
+    """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
+
+    Copy each node's folder to its host and run `exchange serve` there. Keep DIRECTORY/pki to
+    yourself: it holds the CA's key. The context becomes current if it is your first.
+
+    \b
+    Example:
+      exchange init prod --hosts a.example.com,b.example.com,c.example.com
+    """
+    from cli.framework.contexts import Context, read_contexts, refuse_taken, save
+    from cli.local.host_files import place_nodes, write_cluster
+
+    names = [host.strip() for host in hosts.split(",")]
+    if len(names) not in {3, 4}:
+        raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {len(names)}")
+    nodes, root = place_nodes(names, port), directory.resolve()
+    context = context or root.name
+    refuse_taken(context)
+    write_cluster(root, nodes)
+    operator = Context(
+        endpoints=",".join(node.api for node in nodes),
+        cacert=str(root / "pki/ca.pem"),
+        cert=str(root / "pki/operator.pem"),
+        key=str(root / "pki/operator.key"),
+        units="display",
+    )
+    is_first = not read_contexts().contexts
+    save(context, operator, use=is_first)
+    for node in nodes:
+        click.echo(
+            f"{node.api}: copy {directory / node.name} there and run "
+            f"`exchange serve --config {node.name}/node.toml`"
+        )
+    state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
+    click.echo(f"added the context {context}; {state}")
+
+
+@click.group("config")
+def config() -> None:
+    """Work with node configuration files."""
+
+
+@config.command("check")
+@click.argument("files", nargs=-1, type=click.Path(dir_okay=False, path_type=Path))
+@click.option("--config", "more", multiple=True, type=Path, metavar="FILE", help="Same as FILES.")
+def check(files: tuple[Path, ...], more: tuple[Path, ...]) -> None:
+    """Check node configs with their certificates, keys and tokens, without starting anything.
+
+    Several FILES must also describe the same cluster. Exits with 2 if anything is wrong.
+
+    \b
+    Example:
+      exchange config check prod/n1/node.toml prod/n2/node.toml
+    """
+    from exchange.node.config_check import problems_of
+
+    paths = [*files, *more]
+    if not paths:
+        raise click.UsageError("name at least one node.toml")
+    if problems := problems_of(paths):
+        raise OperatorFault("\n".join(problems))
+    for path in paths:
+        click.echo(f"{path}: ok")

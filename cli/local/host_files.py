@@ -1,0 +1,94 @@
+"""Write the configuration and certificates of a TLS cluster, one self-contained folder per node."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+import uuid
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+import tomli_w
+
+from cli.local.cluster_files import DEMO_KINDS, PEER_OFFSET, PKI_DIR
+from cli.security import pki
+from exchange.config.address import is_loopback, join_address, parse_address
+from exchange.config.cluster_config import ClusterNode
+from exchange.config.node_config import load_config
+from exchange.errors import OperatorFault
+
+
+def place_nodes(hosts: Sequence[str], port: int) -> list[ClusterNode]:
+    """Put n1, n2, the arbiter and dr on HOST[:PORT] each. Nodes that share a host count up."""
+    nodes, used = [], Counter[str]()
+    for text, (name, kind) in zip(hosts, DEMO_KINDS, strict=False):
+        host = text.strip("[]").lower()
+        api = port + used[host]
+        if text.count(":") == 1 or "]:" in text:
+            host, api = parse_address("host", text.lower())
+        used[host] += 1
+        addresses = {"api": join_address(host, api), "peer": join_address(host, api + PEER_OFFSET)}
+        nodes.append(msgspec.convert({"name": name, "kind": kind, **addresses}, ClusterNode))
+    return nodes
+
+
+def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
+    """Fill a new or empty directory, completely or not at all. Raises OperatorFault."""
+    if directory.exists() and any(directory.iterdir()):
+        raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    # Clients check one name for the whole cluster, so each certificate names every host.
+    hosts = [parse_address("host", node.api)[0] for node in nodes]
+    hosts += ["127.0.0.1"] if "localhost" in hosts else []
+    cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
+    with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".new") as name:
+        new = Path(name)
+        try:
+            pki.init(new / PKI_DIR, [node.name for node in nodes], addresses=sorted(set(hosts)))
+        except ValueError as error:
+            raise OperatorFault(str(error)) from error
+        for node in nodes:
+            folder = new / node.name
+            folder.mkdir(mode=pki.DIRECTORY_MODE)
+            for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
+                shutil.copy(new / PKI_DIR / file, folder)
+            (folder / "node.toml").write_text(_node_toml(node, nodes, cluster_id), "utf-8")
+            load_config(folder / "node.toml")
+        directory.mkdir(exist_ok=True)
+        for part in list(new.iterdir()):
+            shutil.move(part, directory)
+
+
+def _node_toml(node: ClusterNode, nodes: Sequence[ClusterNode], cluster_id: str) -> str:
+    cert, key = f"{node.name}.pem", f"{node.name}.key"
+    return tomli_w.dumps(
+        {
+            "node_name": node.name,
+            "cluster_id": cluster_id,
+            "data_dir": "data",
+            "listen": _listen(node.api),
+            "tls": {
+                "certificate_file": cert,
+                "key_file": key,
+                "client_ca_file": "ca.pem",
+                "client_crl_file": "crl.pem",
+            },
+            "cluster": {
+                "kind": node.kind,
+                "generation": 1,
+                "peer_listen": _listen(node.peer),
+                "tls": {"cert": cert, "key": key, "ca": "ca.pem", "crl": "crl.pem"},
+                "nodes": msgspec.to_builtins(nodes),
+            },
+        }
+    )
+
+
+def _listen(address: str) -> str:
+    """Behind NAT, and by /etc/hosts, a host's public name is often not one of its interfaces."""
+    host, port = parse_address("host", address)
+    if is_loopback(host):
+        return address.replace("localhost", "127.0.0.1")
+    return join_address("::" if ":" in host else "0.0.0.0", port)  # noqa: S104 - with mutual TLS

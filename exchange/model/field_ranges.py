@@ -1,0 +1,43 @@
+"""What each field of an admin command must be, in words, for INVALID_FIELD errors."""
+
+from __future__ import annotations
+
+from exchange.model.instrument import BAND_MAX_BP, CURRENCY_PATTERN, MULTIPLIER_MAX, SYMBOL_PATTERN
+from exchange.model.risk import BASIS_POINTS, FEE_MAX_PPM, FEE_TIER_MAX, RATE_MAX, SHARE_MAX_BP
+from exchange.model.units import PRICE_MAX, QTY_DECIMALS_MAX, QTY_MAX
+
+_RANGES = {
+    "symbol": f"upper case and match {SYMBOL_PATTERN.pattern}",
+    "currency": f"upper case and match {CURRENCY_PATTERN.pattern}",
+    "mic": "4 upper-case letters or digits",
+    "tick_size": f"1 to {PRICE_MAX:,} smallest price units",
+    "lot_size max_order_qty min_block_qty": f"1 to {QTY_MAX:,} smallest units",
+    "min_closing_qty adv_qty": f"0 to {QTY_MAX:,} smallest units",
+    "qty_decimals": f"0 to {QTY_DECIMALS_MAX}",
+    "min_order_qty": "above 0 and at most max_order_qty",
+    "reference_price": "a multiple of the tick size within the price range",
+    "static_band_bp dynamic_band_bp": f"0 to {BAND_MAX_BP}",
+    "contract_multiplier": f"1 to {MULTIPLIER_MAX}",
+    "collar_bp": f"0 to {BASIS_POINTS}",
+    "concentration_bp adv_bp initial_margin_bp": f"0 to {SHARE_MAX_BP}",
+    "maintenance_margin_bp": "at most the initial margin (the defaults are 2500 and 5000)",
+    "call_grace_ns": "at most 7 days",
+    "tier fee_tier": f"0 to {FEE_TIER_MAX}",
+    "order_rate session_rate": f"0 to {RATE_MAX}",
+    "order_burst session_burst": f"0 to {RATE_MAX}, and 0 if there is no rate",
+    "maker_ppm": f"-{FEE_MAX_PPM} to {FEE_MAX_PPM}",
+    "taker_ppm": f"-{FEE_MAX_PPM} to {FEE_MAX_PPM}, and cover the maker's rebate",
+    "auction_ppm": f"0 to {FEE_MAX_PPM}",
+    "dynamic_window_ns": "above 0 and at most 1h",
+    "volatility_call_ns breaker_halt_ns": "above 0 and at most 1d",
+    "breaker_cutoff_ns": "at most 1d",
+    "random_end_max_ns": "at most 5m",
+    "breaker_1_bp breaker_2_bp breaker_3_bp": f"ascending, from 1 to {BASIS_POINTS}",
+    "cross_interval_ns": "0, or 1s to 1d",
+    "is_continuous": "true for an open book without crossing sessions",
+    "qty": "above 0; in a correction, a lot multiple up to the traded quantity",
+    "amount": "other than 0",
+}
+REQUIREMENTS = {
+    name: f"must be {text}" for names, text in _RANGES.items() for name in names.split()
+}

@@ -1,0 +1,63 @@
+"""Validate a whole venue file against an exchange, then send the changes stage by stage."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+
+from exchange.client import AsyncClient, ClientError
+from exchange.files.tables import refuse
+from exchange.venue.changes import Change, Changes, Stage
+from exchange.venue.document import Source
+from exchange.venue.fields import FieldError, Values
+from exchange.venue.instruments import plan_fees, plan_instrument
+from exchange.venue.members import plan_account, plan_member, plan_restriction, warn_of_mistakes
+from exchange.venue.schedules import plan_schedules
+from exchange.venue.state import for_each, read_details, read_state
+
+
+async def plan(client: AsyncClient, source: Source) -> Changes:
+    """What would change; nothing is sent. Raises OperatorFault listing the file's errors."""
+    venue, state = source.venue, await read_state(client)
+    keys = {key for entry in (venue.instrument_defaults, *venue.instruments) for key in entry}
+    if venue.schedules or venue.day_ends is not None or keys & {"rules", "dark"}:
+        await read_details(client, state)
+    changes = Changes(client, state)
+    sections: dict[str, Callable[[Changes, Values], None]] = {
+        "instruments": partial(plan_instrument, defaults=venue.instrument_defaults),
+        "fees": plan_fees,
+        "members": plan_member,
+        "accounts": plan_account,
+        "restrictions": plan_restriction,
+    }
+    for section, plan_entry in sections.items():
+        # General fees come first, because an instrument's fees inherit from them.
+        for index, entry in sorted(
+            enumerate(getattr(venue, section)), key=lambda e: "symbol" in e[1]
+        ):
+            try:
+                plan_entry(changes, entry)
+            except FieldError as error:
+                source.complain(section, index, error.problems)
+    plan_schedules(changes, source, time.time_ns())
+    refuse(source.path, source.errors)
+    warn_of_mistakes(changes)
+    return changes
+
+
+async def send(changes: Changes) -> None:
+    """Carry out the changes. A ClientError names the one that failed; those before it stay."""
+
+    async def send_one(change: Change) -> None:
+        try:
+            await change.send()
+        except ClientError as error:
+            message = f"{change.kind} {change.name}: {error.message}"
+            error.fault = replace(error.fault, message=message)
+            raise
+        change.is_done = True
+
+    for stage in Stage:
+        await for_each((one for one in changes.items if one.stage is stage), send_one)

@@ -1,0 +1,113 @@
+"""The list of changes that brings an exchange to a venue file, and the checks its parts share."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
+from dataclasses import dataclass, field
+from enum import IntEnum, auto
+from typing import Any, TypeVar
+
+from exchange.client import AsyncClient
+from exchange.client.messages import Message
+from exchange.errors import ClientFault
+from exchange.model.field_ranges import REQUIREMENTS
+from exchange.model.spelling import suggestion
+from exchange.venue.fields import UNSCALED, FieldError, Scale, Values, differences, fill
+from exchange.venue.state import State
+
+M = TypeVar("M", bound=Message)
+Send = Callable[[], Awaitable[object]]
+REASON = "venue file"
+
+
+class Stage(IntEnum):
+    """Changes of one stage are independent, and need only those of earlier stages."""
+
+    CREATE = auto()
+    DEPENDENTS = auto()
+    SETTINGS = auto()
+    FUNDING = auto()
+    SCHEDULES = auto()
+    RETIRE = auto()
+
+
+@dataclass(slots=True)
+class Change:
+    """One command. `before` is None for something new, else the old values of `after`'s keys."""
+
+    stage: Stage
+    kind: str
+    name: str
+    before: Values | None
+    after: Values
+    send: Send
+    is_done: bool = False
+
+
+@dataclass
+class Changes:
+    """Collects changes. `state` is updated along the way, so later entries see earlier ones."""
+
+    client: AsyncClient
+    state: State
+    items: list[Change] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    _seen: set[Hashable] = field(default_factory=set)
+
+    def create(self, stage: Stage, kind: str, name: str, values: Values, send: Send) -> None:
+        """Add something new."""
+        self.items.append(Change(stage, kind, name, None, values, send))
+
+    def update(
+        self, kind: str, name: str, old: M, new: M, send: Send, *, scale: Scale = UNSCALED
+    ) -> None:
+        """Change a setting, if it differs."""
+        if after := differences(old, new, scale):
+            before = differences(new, old, scale)
+            self.items.append(Change(Stage.SETTINGS, kind, name, before, after, send))
+
+    def once(self, key: str, what: str) -> None:
+        """Raise FieldError if the file has described `what` already."""
+        if what in self._seen:
+            raise FieldError({key: f"{what} appears twice"})
+        self._seen.add(what)
+
+
+def merged(old: M, values: Mapping[str, Any], scale: Scale = UNSCALED) -> M:
+    """A copy of a message with the file's values on top. Raises FieldError."""
+    new = type(old)()
+    new.CopyFrom(old)
+    fill(new, values, scale)
+    return new
+
+
+def table(entry: Values, key: str) -> Values:
+    """Remove a nested table from an entry and return it. Raises FieldError."""
+    found = entry.pop(key, {})
+    if not isinstance(found, dict):
+        raise FieldError({key: "must be a table"})
+    return found
+
+
+def existing(key: str, name: str, known: Collection[str]) -> str:
+    """The name, if the exchange or the file has it. Raises FieldError."""
+    if name not in known:
+        raise FieldError({key: f"{name!r} does not exist{suggestion(name, known)}"})
+    return name
+
+
+def check(record: Callable[[], Any], values: Mapping[str, Any]) -> None:
+    """Run the engine's own range check on a model record. Raises FieldError."""
+    try:
+        name = record().fault()
+    except ClientFault as fault:
+        raise FieldError({fault.field.removesuffix("_display"): fault.message}) from fault
+    if name:
+        key = name.removesuffix("_ns")
+        value = f"{values[key]} " if key in values else ""
+        raise FieldError({key: value + REQUIREMENTS.get(name, "is not valid")})
+
+
+def record_of(kind: Any, message: Message, **others: int) -> Any:
+    """A model record from the message's fields of the same names; ids are 0."""
+    return kind(**{name: getattr(message, name, 0) for name in kind.__struct_fields__} | others)

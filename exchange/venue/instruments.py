@@ -1,0 +1,140 @@
+"""Plan the `[[instruments]]` and `[[fees]]` of a venue file."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from exchange.client import decimal_of, instrument
+from exchange.client import messages as pb
+from exchange.client.decimals import decimal_places
+from exchange.gateway.translate.admin import instrument_of
+from exchange.model.dark import DarkRules
+from exchange.model.enums import InstrumentStatus
+from exchange.model.risk import FeeSchedule
+from exchange.model.trading_rules import BREAKER_LEVELS, TradingRules
+from exchange.model.units import QTY_DECIMALS_MAX, QTY_MAX
+from exchange.venue.changes import Change, Changes, Stage, check, existing, merged, record_of, table
+from exchange.venue.fields import FieldError, Scale, Values, dump, fill, keys_of, plain, units
+from exchange.venue.state import DEFAULT_DARK, DEFAULT_RULES
+
+BLANK = instrument("", "equity", currency="USD", mic="XXXX", tick_size=0)
+SCALE_KEYS = ("qty_decimals", "price_decimals", "price_offset")
+"""Read first, in this order: the other numbers depend on them."""
+
+
+def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
+    """Create or update an instrument with its rules. Raises FieldError."""
+    entry, defaults = dict(entry), dict(defaults)
+    rules, dark = (table(defaults, key) | table(entry, key) for key in ("rules", "dark"))
+    entry = defaults | entry
+    volume = entry.pop("average_daily_volume", None)
+    symbol = str(entry.get("symbol", "")).strip().upper()
+    if not symbol:
+        raise FieldError({"symbol": "is required"})
+    changes.once("symbol", symbol)
+    old = changes.state.instruments.get(symbol)
+    new = changes.state.instruments[symbol] = _wanted(old, entry)
+    check(lambda: instrument_of(new), entry)
+    if old is None:
+        values = {key: value for key, value in dump(new, Scale.of(new)).items() if key in entry}
+        stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
+        del values["symbol"]
+        send = partial(changes.client.create_instrument, new)
+        changes.create(stage, "instrument", symbol, values, send)
+    else:
+        _update(changes, old, new)
+    if new.status != InstrumentStatus.RETIRED.value:
+        _plan_rules(changes, new, rules, dark)
+        if volume is not None:
+            _plan_volume(changes, new, volume)
+
+
+def _wanted(old: pb.Instrument | None, entry: Values) -> pb.Instrument:
+    new = merged(old or BLANK, {})
+    if old is None and "lot_size" in entry:
+        try:
+            lot = decimal_of(units(entry["lot_size"], QTY_DECIMALS_MAX), QTY_DECIMALS_MAX)
+        except ValueError as error:
+            raise FieldError({"lot_size": str(error)}) from error
+        new.qty_decimals = decimal_places(lot)
+    for key in (key for key in SCALE_KEYS if key in entry):
+        fill(new, {key: entry[key]}, Scale.of(new))
+        if key.endswith("decimals") and getattr(new, key) > 2 * QTY_DECIMALS_MAX:
+            raise FieldError({key: f"{entry[key]} is too many decimals"})
+    if old is not None and Scale.of(old) != Scale.of(new):  # keep the displayed values
+        entry = dump(old, Scale.of(old)) | entry
+    fill(new, entry, Scale.of(new))
+    if old is None and "tick_size" not in entry:
+        raise FieldError({"tick_size": "is required"})
+    if old is None and "min_order_qty" not in entry:
+        new.min_order_qty = new.lot_size
+    return new
+
+
+def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:
+    if instrument_of(old) == instrument_of(new):
+        return
+    if old.status == InstrumentStatus.RETIRED.value:
+        raise FieldError({"status": f"{old.symbol} is retired and cannot be changed"})
+    mask = {
+        key: field.name
+        for key, (field, _) in keys_of(new.DESCRIPTOR).items()
+        if getattr(old, field.name) != getattr(new, field.name)
+    }
+    shown = (dump(one, Scale.of(one)) for one in (old, new))
+    before, after = ({key: values.get(key, 0) for key in mask} for values in shown)
+    stage = Stage.RETIRE if "status" in mask else Stage.CREATE
+    send = partial(changes.client.update_instrument, new, list(mask.values()))
+    changes.items.append(Change(stage, "instrument", new.symbol, before, after, send))
+
+
+def _plan_rules(changes: Changes, listed: pb.Instrument, rules: Values, dark: Values) -> None:
+    state, client, symbol, scale = changes.state, changes.client, listed.symbol, Scale.of(listed)
+    if rules:
+        old = state.rules.get(symbol, DEFAULT_RULES)
+        new = state.rules[symbol] = merged(old, rules, scale)
+        levels = {f"breaker_{n}_bp": bp for n, bp in enumerate(new.breaker_levels_bp, 1)}
+        if len(levels) != BREAKER_LEVELS:
+            raise FieldError({"breaker_levels_bp": f"must have {BREAKER_LEVELS} levels"})
+        check(lambda: record_of(TradingRules, new, **levels), rules)
+        changes.update(
+            "rules", symbol, old, new, partial(client.set_trading_rules, symbol, new), scale=scale
+        )
+    if dark:
+        was = state.dark.get(symbol, DEFAULT_DARK)
+        now = merged(was, dark, scale)
+        check(lambda: record_of(DarkRules, now), dark)
+        changes.update(
+            "dark", symbol, was, now, partial(client.set_dark_rules, symbol, now), scale=scale
+        )
+
+
+def _plan_volume(changes: Changes, listed: pb.Instrument, value: object) -> None:
+    key, old = "average_daily_volume", changes.state.volumes.get(listed.symbol, 0)
+    try:
+        new = units(value, listed.qty_decimals)
+        if not 0 <= new <= QTY_MAX:
+            raise ValueError(f"{value} must be 0 to {decimal_of(QTY_MAX, listed.qty_decimals)}")
+    except ValueError as error:
+        raise FieldError({key: str(error)}) from error
+    if new != old:
+        before, after = ({key: plain(decimal_of(n, listed.qty_decimals))} for n in (old, new))
+        send = partial(changes.client.set_average_daily_volume, listed.symbol, new)
+        changes.items.append(Change(Stage.SETTINGS, "volume", listed.symbol, before, after, send))
+
+
+def plan_fees(changes: Changes, entry: Values) -> None:
+    """Set the fees of one instrument, or of all, for a tier. Raises FieldError."""
+    given, fees = merged(pb.FeeSchedule(), entry), changes.state.fees
+    if "symbol" in entry:
+        existing("symbol", given.symbol, changes.state.instruments)
+    name = f"{given.symbol or 'all instruments'}, tier {given.tier}"
+    changes.once("tier", name)
+    old = fees.get((given.symbol, given.tier))
+    new = fees[given.symbol, given.tier] = merged(old or fees.get(("", given.tier), given), entry)
+    check(lambda: record_of(FeeSchedule, new), entry)
+    send = partial(changes.client.set_fee_schedule, new)
+    if old is None:
+        changes.create(Stage.SETTINGS, "fees", name, dump(new), send)
+    else:
+        changes.update("fees", name, old, new, send)

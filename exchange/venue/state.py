@@ -1,0 +1,157 @@
+"""The current settings of a running exchange, and their export as a venue file."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass, field
+from decimal import Decimal
+from typing import TypeVar
+
+import msgspec
+
+from exchange.client import AsyncClient, ClientError, decimal_of
+from exchange.client import messages as pb
+from exchange.model.dark import default_dark_rules
+from exchange.model.trading_rules import ScheduleStep, default_rules
+from exchange.schedule.document import document_of
+from exchange.schedule.moments import show_moment
+from exchange.schedule.templates import Plan
+from exchange.venue.document import Schedule, Venue
+from exchange.venue.fields import Scale, Values, differences, dump, plain
+
+T = TypeVar("T")
+
+CALLS_AT_ONCE = 48
+FUNDING = "venue.funding"
+"""Namespace of the records of opening balances, keyed MEMBER/ACCOUNT/deposits/ASSET or
+MEMBER/ACCOUNT/positions/SYMBOL. The value is the amount, or empty while it is being booked."""
+
+
+def _defaults() -> tuple[pb.TradingRules, pb.DarkRules]:
+    rules, dark = map(msgspec.structs.asdict, (default_rules(0), default_dark_rules(0)))
+    rules["breaker_levels_bp"] = [rules.pop(f"breaker_{level}_bp") for level in (1, 2, 3)]
+    del rules["instrument_id"], dark["instrument_id"]
+    return pb.TradingRules(**rules), pb.DarkRules(**dark)
+
+
+DEFAULT_RULES, DEFAULT_DARK = _defaults()
+
+
+@dataclass
+class State:
+    """What the exchange has now. The last four fields are filled by `read_details`."""
+
+    instruments: dict[str, pb.Instrument]
+    members: dict[str, pb.Member]
+    accounts: dict[tuple[str, str], pb.Account]
+    member_limits: dict[str, pb.MemberLimits]
+    account_limits: dict[tuple[str, str], pb.AccountLimits]
+    fees: dict[tuple[str, int], pb.FeeSchedule]
+    volumes: dict[str, int]
+    restrictions: set[tuple[str, str, str]]
+    funding: dict[str, str]
+    rules: dict[str, pb.TradingRules] = field(default_factory=dict)
+    dark: dict[str, pb.DarkRules] = field(default_factory=dict)
+    steps: dict[str, tuple[ScheduleStep, ...]] = field(default_factory=dict)
+    day_ends: tuple[int, ...] = ()
+
+
+async def for_each(items: Iterable[T], work: Callable[[T], Awaitable[object]]) -> None:
+    """Run `work` on several items at a time. After an error, finish what began and raise it."""
+    waiting, errors = iter(items), list[ClientError]()
+
+    async def worker() -> None:
+        try:
+            for item in waiting:
+                if errors:
+                    return
+                await work(item)
+        except ClientError as error:
+            errors.append(error)
+
+    await asyncio.gather(*(worker() for _ in range(CALLS_AT_ONCE)))
+    if errors:
+        raise errors[0]
+
+
+async def read_state(client: AsyncClient) -> State:
+    """Read everything that the API lists in bulk."""
+    risk = await client.risk_settings()
+    return State(
+        instruments={row.symbol: row for row in await client.list_instruments()},
+        members={row.name: row for row in await client.list_members()},
+        accounts={(row.member, row.name): row for row in await client.list_accounts()},
+        member_limits={row.member: row for row in risk.member_limits},
+        account_limits={(row.member, row.account): row for row in risk.account_limits},
+        fees={(row.symbol, row.tier): row for row in risk.fee_schedules},
+        volumes={row.symbol: row.adv_qty for row in risk.volumes},
+        restrictions={(row.member, row.account, row.symbol) for row in risk.restrictions},
+        funding={row.key: row.value.decode() for row in await client.list_records(FUNDING)},
+    )
+
+
+async def read_details(client: AsyncClient, state: State) -> None:
+    """Add rules and schedules, which take two calls per instrument."""
+    shared: dict[tuple[ScheduleStep, ...], tuple[ScheduleStep, ...]] = {}
+
+    async def read(symbol: str) -> None:
+        trading = await client.trading_state(symbol)
+        steps = tuple(ScheduleStep(one.ts_ns, one.phase, one.call_ns) for one in trading.steps)
+        state.steps[symbol] = shared.setdefault(steps, steps)
+        state.rules.setdefault(symbol, pb.TradingRules()).CopyFrom(trading.rules)
+        state.day_ends = tuple(trading.day_ends_ns)
+        state.dark[symbol] = (await client.dark_book(symbol)).rules
+
+    await for_each(state.instruments, read)
+
+
+async def export(client: AsyncClient) -> Values:
+    """The exchange's settings as the content of a venue file."""
+    state = await read_state(client)
+    await read_details(client, state)
+    venue = Venue(day_ends=[show_moment(ns) for ns in state.day_ends] or None)
+    schedules: dict[tuple[ScheduleStep, ...], list[str]] = {}
+    for symbol, instrument in sorted(state.instruments.items()):
+        scale = Scale.of(instrument)
+        entry = dump(instrument, scale)
+        if entry["status"] == "active":
+            volume = decimal_of(state.volumes.get(symbol, 0), scale.qty_decimals)
+            entry |= _filled(
+                average_daily_volume=plain(volume),
+                rules=differences(DEFAULT_RULES, state.rules[symbol], scale),
+                dark=differences(DEFAULT_DARK, state.dark[symbol], scale),
+            )
+            schedules.setdefault(state.steps[symbol], []).append(symbol)
+        venue.instruments.append(entry)
+    venue.schedules = [
+        Schedule(symbols=symbols, steps=document_of(Plan(steps, ()), "UTC").steps)
+        for steps, symbols in schedules.items()
+        if steps
+    ]
+    zero = {"maker_ppm": 0, "taker_ppm": 0, "auction_ppm": 0}
+    venue.fees = [zero | dump(row) for _, row in sorted(state.fees.items())]
+    venue.members = [
+        dump(row) | dump(state.member_limits.get(name, pb.MemberLimits()))
+        for name, row in sorted(state.members.items())
+    ]
+    accounts = {
+        key: {"member": row.member}
+        | dump(row)
+        | dump(state.account_limits.get(key, pb.AccountLimits()))
+        for key, row in sorted(state.accounts.items())
+    }
+    for key, amount in state.funding.items():
+        member, account, kind, asset = key.split("/", 3)
+        if amount:
+            accounts[member, account].setdefault(kind, {})[asset] = plain(Decimal(amount))
+    venue.accounts = list(accounts.values())
+    venue.restrictions = [
+        _filled(member=member, account=account, symbol=symbol)
+        for member, account, symbol in sorted(state.restrictions)
+    ]
+    return {"format": venue.format, **msgspec.to_builtins(venue)}
+
+
+def _filled(**values: object) -> Values:
+    return {key: value for key, value in values.items() if value}

@@ -1,0 +1,130 @@
+"""A venue as a file, against a real node."""
+
+from __future__ import annotations
+
+import tomllib
+
+import pytest
+
+from exchange.client import Client
+from exchange.venue.state import FUNDING
+from tests.cli.conftest import Exctl, running
+
+EVERYTHING = """
+day_ends = [2035-03-05T22:00:00Z]
+fees = [{symbol = "ALL", maker_ppm = 0, taker_ppm = 0}, {tier = 3, taker_ppm = 7}]
+restrictions = [{member = "full", account = "two", symbol = "ALL"}]
+members = [{name = "full", fee_tier = 3, standing = "disabled"}]
+accounts = [{member = "full", name = "two", max_order_qty = 0.5, max_position_raw = 9}]
+[[instruments]]
+symbol = "all"
+asset_class = "Future"
+tick_size = 0.25
+lot_size = 0.1
+max_order_notional = 1e6
+average_daily_volume = 10.5
+rules = {random_end_max = "0s", breaker_levels_bp = [1, 2, 3]}
+dark = {is_open = true, min_block_qty = 2}
+[[schedules]]
+asset_class = "future"
+zone = "America/New_York"
+steps = [{at = "2020-03-05 09:30", phase = "continuous"},
+         {at = 2035-03-05T16:00:00, phase = "closed"}]
+"""
+INSTRUMENTS = """\ufeffSymbol,Asset Class,Currency,Tick Size,Lot Size,Reference Price
+BIG,Equity,USD,0.01,100,"1,250.50"
+BRK.B,Equity,USD,0.01,1,412.10
+SOL-USD,Crypto,USD,0.01,0.001,3000
+,,,,,
+"""
+
+
+def apply(exctl, text, *options, code=0):
+    return exctl("apply", "-f", "-", *options, stdin=text, code=code)
+
+
+def test_the_equity_template_is_funded_once_and_limited(exctl):
+    text, before = exctl("export", "--template", "equity").stdout, exctl("export").stdout
+    diff = apply(exctl, text, "--dry-run").stdout
+    assert exctl("export").stdout == before
+    assert apply(exctl, text).stdout == diff
+    assert "+ instrument ACME" in diff
+    exctl("session", "open", "ACME")
+    exctl("order", "submit", "--member", "maker", "ACME", "sell", "10", "100")
+    exctl("order", "submit", "--member", "broker", "ACME", "buy", "10", "100")
+    exctl("order", "submit", "--member", "broker", "ACME", "buy", "9000", "100", code=1)
+    assert apply(exctl, text).output == "exctl: no changes\n"
+    assert exctl.json("account", "show", "broker", "broker")["balances"][0]["cash"] == "998999.97"
+    changed = apply(exctl, text.replace("250_000", "0"))
+    assert changed.stdout == "~ limits broker/broker: max_order_notional 250000 -> 0\n"
+    assert "booked already" in apply(exctl, text.replace("5_000_000", "6"), code=2).stderr
+
+
+def test_an_export_rebuilds_the_venue(exctl, tmp_path):
+    apply(exctl, EVERYTHING)
+    text = exctl("export").stdout
+    [listed] = [row for row in tomllib.loads(text)["instruments"] if row["symbol"] == "ALL"]
+    assert (listed["lot_size"], listed["max_order_notional"]) == ("0.1", 10**6)
+    assert listed["rules"] == {"random_end_max": "0s", "breaker_levels_bp": [1, 2, 3]}
+    assert "2035-03-05T21:00:00+00:00" in text
+    for same in (EVERYTHING, text, exctl("export", "-o", "json").stdout):
+        assert apply(exctl, same).stdout == ""
+    with running(tmp_path / "other") as other:
+        apply(Exctl(other.endpoint), text)
+        assert Exctl(other.endpoint)("export").stdout == text
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ('instruments = [{symbol = "N", tick_sise = 1}]', "did you mean tick_size?"),
+        ('instruments = [{symbol = "N", tick_size = [1]}]', "must not be a list"),
+        ('instruments = [{symbol = "N", tick_size = nan}]', "out of range"),
+        ('instruments = [{symbol = "ABC"}, {symbol = "abc"}]', "ABC appears twice"),
+        ('instruments = [{symbol = "ABC", rules = {random_end_max = "1h"}}]', "at most 5m"),
+        ('accounts = [{member = "Alice"}]', "did you mean alice?"),
+        ('fees = [{symbol = "", taker_ppm = 1}]', "'' does not exist"),
+        ('restrictions = [{member = "", symbol = "ABC"}]', "'' does not exist"),
+        ('schedules = [{steps = [{at = "+1h", phase = "closed"}]}]', "is relative"),
+        ('schedules = [{file = "absent.toml"}]', "cannot be read"),
+    ],
+)
+def test_one_error_stops_the_whole_file(exctl, text, error):
+    assert error in apply(exctl, f'members = [{{name = "never"}}]\n{text}', code=2).stderr
+    assert "never" not in exctl("member", "list").stdout
+
+
+def test_retiring_needs_confirmation(exctl):
+    apply(exctl, 'instruments = [{symbol = "OLD", tick_size = 1}]')
+    text = 'instruments = [{symbol = "OLD", status = "retired"}]'
+    apply(exctl, text, code=6)
+    assert "active -> retired" in apply(exctl, text, "--yes").stdout
+
+
+def test_a_refusal_by_the_exchange_names_the_change(exctl):
+    exctl("order", "submit", "--member", "alice", "XYZ", "buy", "1", "20")
+    result = apply(exctl, 'instruments = [{symbol = "XYZ", qty_decimals = 2}]', code=1)
+    assert "0 of 1 changes applied" in result.stderr
+    assert "OPEN_ORDERS_EXIST: instrument XYZ" in result.stderr
+
+
+def test_instruments_import_and_list_as_csv(exctl):
+    assert exctl("instrument", "import", "-", stdin=INSTRUMENTS).stdout.count("+ instrument") == 3
+    assert exctl.json("instrument", "show", "BIG")["reference_price"] == "1250500000000"
+    assert exctl.json("instrument", "show", "SOL-USD")["qty_decimals"] == 3
+    for same in (INSTRUMENTS, exctl("instrument", "list", "-o", "csv").stdout):
+        assert exctl("instrument", "import", "-", stdin=same).stdout == ""
+    wrong = INSTRUMENTS.replace("412.10", "412.101").replace("Crypto", "Coin")
+    errors = exctl("instrument", "import", "-", stdin=wrong, code=2).stderr
+    assert "row 3, column reference_price: 412.101 must be a multiple of the tick" in errors
+    assert "row 4, column asset_class: 'Coin' is not one of" in errors
+
+
+def test_members_import_and_an_interrupted_deposit_is_not_doubled(exctl):
+    text = "Member;Account;Type;Currency;Cash\nm1;;Cash;usd;1.000,50\nm1;prop;;;\n"
+    assert "m1/prop can trade any amount" in exctl("member", "import", "-", stdin=text).stderr
+    with Client(exctl.endpoint) as client:
+        client.put_record(FUNDING, "m1/m1/deposits/USD", b"")
+        exctl("member", "import", "-", stdin=text)
+        assert client.portfolios("m1", "m1")[0].balances[0].cash == "1000.5"
+    assert exctl("member", "import", "-", stdin=text).stdout == ""
