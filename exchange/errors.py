@@ -65,7 +65,7 @@ class NotLeader(NotServing):
     """
 
     def __init__(self, leader_id: str, leader_endpoint: str, epoch: int) -> None:
-        where = f"{leader_id} at {leader_endpoint} leads" if leader_id else "no node leads now"
+        where = f"{leader_id} at {leader_endpoint} leads" if leader_id else "no leader"
         super().__init__("NOT_LEADER", f"{where} (epoch {epoch}); nothing was done here")
         self.leader_id = leader_id
         self.leader_endpoint = leader_endpoint

@@ -132,7 +132,7 @@ class SingleRegister:
         self._value = RegisterValue(cluster_id) if raw is None else _decode(raw)
         if self._value.cluster_id != cluster_id:
             raise RegisterError(
-                f"the register is of cluster {self._value.cluster_id!r}, this node of "
+                f"the register belongs to cluster {self._value.cluster_id!r}, this node to "
                 f"{cluster_id!r}: the data directory was put together from two clusters"
             )
 

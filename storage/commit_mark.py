@@ -37,7 +37,7 @@ _MARK = struct.Struct("<8sQIII")
 _TXN_ID = struct.Struct("=Q")
 _ACTION: Final = (
     "Refused. Run `exctl journal verify` and compare with a copy or a peer; only if the last "
-    "entries are known to be whole, remove this file and start again: it is then written anew."
+    "entries are known to be whole, remove this file and start again: it is then recreated."
 )
 
 

@@ -21,20 +21,20 @@ from pathlib import Path
 from typing import Final
 
 RENEW: Final = (
-    "While another node of its cluster leads, empty the data directory: this node then takes "
-    "everything from there. Restore a copy only for a node that runs alone: in a cluster an older "
-    "one has forgotten votes and promises, which nobody would notice."
+    "While another node of its cluster leads, empty the data directory: this node then copies "
+    "everything from the primary. Restore a copy only for a node that runs alone: in a cluster "
+    "an older one has forgotten votes and promises, which nobody would notice."
 )
 
 REBUILD: Final = (
     "All of the index is derived from the log: `exctl journal rebuild-index` sets it aside, and "
-    "the next start makes it anew. Where the log was pruned, it says what to do instead."
+    "the next start rebuilds it. Where the log was pruned, it says what to do instead."
 )
 
 LOG_IS_BEHIND: Final = (
-    "Acknowledged entries are missing at the end of the log, or log and index are not of one copy: "
-    f"put back the log that belongs to this index. {RENEW} Only if the entries are lost for good, "
-    "`exctl journal rebuild-index` goes on without them."
+    "Acknowledged entries are missing at the end of the log, or log and index are not of one "
+    f"copy: put back the log that belongs to this index. {RENEW} Only if the entries are lost for "
+    "good, `exctl journal rebuild-index` continues without them."
 )
 
 

@@ -246,8 +246,8 @@ def follow_up(lap: Lap, last: int, digest: bytes, env: LmdbEnv) -> tuple[Records
             digest = next_chain_digest(digest, entry)
             if index != last + 1 or told != digest:
                 what = (
-                    f"the write-ahead log does not go on from entry {last}: its file and LMDB's "
-                    "are of two moments, as in a copy made while the node ran"
+                    f"the write-ahead log does not go on from entry {last}: it and the LMDB file "
+                    "date from different times, as in a copy made while the node ran"
                 )
                 raise corruption(env.file, DATABASE, f"index {index}", what)
             found.append((index, record))

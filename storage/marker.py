@@ -87,7 +87,7 @@ def read_marker(directory: Path) -> Marker | None:
     if marker.format_version not in _READ:
         raise ForeignDataError(
             directory,
-            f"it is of format version {marker.format_version}, this program reads up to "
+            f"it has format version {marker.format_version}, this program reads up to "
             f"{FORMAT_VERSION}",
             "Use the program version that wrote it, or another directory.",
         )

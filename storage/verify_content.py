@@ -291,7 +291,9 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
             continue
         if ends.get(segment.last_index, segment.last_chain_digest) != segment.last_chain_digest:
             what = f"it ends in another entry {segment.last_index} than the log before the next one"
-            findings.fault(Fault(str(file), "", "", what, "It is of another log: move it away."))
+            findings.fault(
+                Fault(str(file), "", "", what, "It belongs to another log: move it away.")
+            )
         ends[segment.first_index - 1] = segment.previous_chain_digest
     findings.fact("archive_files", len(files))
 

@@ -265,7 +265,7 @@ class Promotion:
         if self.register.value.version:
             return
         alarms = [node.replica.status(node.now()).alarms for node in self._site if node.is_up]
-        if any("parts from the one here" in told.get("NO_PRIMARY", "") for told in alarms):
+        if any("diverges from the one here" in told.get("NO_PRIMARY", "") for told in alarms):
             right = max(self._site, key=_newest)
             for node in self._site:
                 if _parts(node.disk, right.disk):

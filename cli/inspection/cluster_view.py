@@ -28,7 +28,7 @@ NO_VOTE = "has no vote"
 
 TWO_MARKETS = (
     "two markets take orders, and what one of them acknowledged will be lost. Stop the nodes of "
-    "the one that is not to go on"
+    "one of them"
 )
 
 

@@ -60,7 +60,7 @@ def snapshots_of(data: Path) -> Iterator[LmdbSnapshotStore]:
 def _instead_of(data: Path) -> str:
     nodes = sorted(str(path.parent) for path in data.glob("nodes/*/data/log"))
     if nodes:
-        return f"{data} is of a whole cluster; name one node's with --data: {', '.join(nodes)}"
+        return f"{data} holds a whole cluster; choose one node with --data: {', '.join(nodes)}"
     return f"{data} is not a data directory; name one with --data"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import shutil
 import tempfile
 import uuid
@@ -18,6 +19,7 @@ from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.cluster_config import ClusterNode
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
+from exchange.files.text import replace_text
 
 
 def place_nodes(hosts: Sequence[str], port: int) -> list[ClusterNode]:
@@ -43,6 +45,7 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
     hosts = [parse_address("host", node.api)[0] for node in nodes]
     hosts += ["127.0.0.1"] if "localhost" in hosts else []
     cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
+    secrets_key = secrets.token_hex(32)  # data nodes share it, to decrypt API secrets
     with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".new") as name:
         new = Path(name)
         try:
@@ -54,6 +57,8 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
             folder.mkdir(mode=pki.DIRECTORY_MODE)
             for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
                 shutil.copy(new / PKI_DIR / file, folder)
+            if node.kind != "arbiter":
+                replace_text(folder / "secrets.key", secrets_key)
             (folder / "node.toml").write_text(_node_toml(node, nodes, cluster_id), "utf-8")
             load_config(folder / "node.toml")
         directory.mkdir(exist_ok=True)

@@ -17,8 +17,8 @@ NOT_TRUSTED = (
 )
 
 UNUSABLE = (
-    "this client's own files cannot be used: one is no PEM certificate or key, or the key is of "
-    "another certificate"
+    "this client's own files cannot be used: one is not valid PEM, or the key does not match the "
+    "certificate"
 )
 
 UNHEALTHY = "backend unhealthy"

@@ -159,7 +159,7 @@ class Node:
         )
         if old.primary not in {"", name}:
             raise OperatorFault(
-                f"this data directory is of node {old.primary!r}, the configuration says "
+                f"this data directory belongs to node {old.primary!r}, the configuration says "
                 f"node_name = {name!r}; use the node's own directory"
             )
         if not register.compare_and_set(old.version, new):
@@ -221,7 +221,7 @@ async def _serve(
     loop = asyncio.get_running_loop()
 
     def told_to_stop(number: signal.Signals) -> None:
-        log.info("node %s is told to stop by %s", config.node_name, number.name)
+        log.info("node %s was stopped by %s", config.node_name, number.name)
         stop.set()
 
     for number in (signal.SIGINT, signal.SIGTERM):

@@ -79,10 +79,10 @@ def _statement(line_no: int, kind: Kind, content: str, words: list[str]) -> Stat
 def _with_expectation(statements: list[Statement], line_no: int, words: list[str]) -> Statement:
     """The last statement, taken off the list, with one more `<` line."""
     if not statements or statements[-1].kind is Kind.LOOK:
-        raise StatementFault("an expectation stands below the command that it belongs to")
+        raise StatementFault("an expectation must follow its command")
     statement = statements[-1]
     if statement.wildcard_line:
-        raise StatementFault(f"nothing follows '< {_WILDCARD}': it stands for all that comes")
+        raise StatementFault(f"nothing follows '< {_WILDCARD}': it matches all remaining events")
     if words == [_WILDCARD]:
         statements.pop()
         return replace(statement, wildcard_line=line_no)
@@ -94,7 +94,7 @@ def _with_expectation(statements: list[Statement], line_no: int, words: list[str
 def _with_level(statements: list[Statement], line_no: int, words: list[str]) -> Statement:
     """The last statement, a `book`, taken off the list, with one more level."""
     if not statements or statements[-1].words.word != "book":
-        raise StatementFault("a price level stands below the 'book SYMBOL' that it belongs to")
+        raise StatementFault("a price level must follow its 'book SYMBOL'")
     count = _COUNT.fullmatch(words[3]) if len(words) == 4 else None  # noqa: PLR2004 - as usage says
     if count is None:
         raise StatementFault(f"a price level is written: {_LEVEL_USAGE}")

@@ -150,8 +150,8 @@ class Writer:
             self._abandon(
                 lost,
                 OutcomeUnknown(
-                    "this node's lead ended before this was known to be in the log; repeat it with "
-                    "the same cl_ord_id or request_id, or ask"
+                    "this node lost leadership before the command was known to be committed; "
+                    "retry it with the same cl_ord_id or request_id, or ask"
                 ),
             )
         waiting = self._sequencer.drop()

@@ -72,7 +72,7 @@ def given_up(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> R
         return None
     return Refusal(
         GIVEN_UP,
-        f"{peer} is of generation {generation}, which a promotion began: the cluster went on "
+        f"{peer} belongs to generation {generation}, which a promotion began: the cluster went on "
         "without the node that was promoted",
     )
 
@@ -83,8 +83,8 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
     if envelope.cluster != me.cluster_hash:
         return Refusal(
             "WRONG_CLUSTER",
-            f"{peer} is of another cluster than {me.cluster_id!r}: check cluster_id and the data "
-            "directory of both",
+            f"{peer} belongs to a different cluster than {me.cluster_id!r}: check cluster_id and "
+            "the data directory of both",
         )
     if hello.schema != SCHEMA_VERSION:
         return Refusal(
@@ -123,8 +123,8 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
     if envelope.generation < me.generation:
         return Refusal(
             GENERATION_OLD,
-            f"{peer} is of generation {envelope.generation}, the cluster of {me.generation}: DR "
-            f"was promoted meanwhile. Set its data directory aside, write `generation = "
+            f"{peer} belongs to generation {envelope.generation}, the cluster to {me.generation}: "
+            "DR was promoted meanwhile. Set its data directory aside, write `generation = "
             f"{me.generation}` into its node.toml and start it: it catches up as a new copy",
         )
     # A promoted node that waits to lead again asks whoever is there whether it may, these too.

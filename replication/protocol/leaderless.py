@@ -12,8 +12,8 @@ PATIENCE: Final = 3_000_000_000
 """A takeover or an election is over within this, ns."""
 
 WAY_OUT: Final = (
-    "If it is lost for good, `exctl dr promote` goes on with what the dr node has, and says what "
-    "that lacks"
+    "If it is lost for good, `exctl dr promote` continues with what the dr node has, and says "
+    "what that lacks"
 )
 
 
@@ -24,19 +24,19 @@ def why_nobody_leads(state: NodeState) -> str:
         return _why_not_again(state)
     if not state.register_healthy:
         return (
-            "nobody leads: the register has no quorum here; two of its three voters must run, with "
+            "no leader: the register has no quorum here; two of its three voters must run, with "
             "a link between them and their vote"
         )
     if state.is_in_sync and state.lacks_committed:
         return (
-            f"nobody leads: the log here ends at entry {state.tail.last_index}, and entries up to "
-            f"{state.committed_told} were committed: this data directory is an old copy. Start the "
-            f"other data node with its own. {WAY_OUT}"
+            f"no leader: the log here ends at entry {state.tail.last_index}, and entries up to "
+            f"{state.committed_told} were committed: this data directory is an old copy. Start "
+            f"the other data node with its own. {WAY_OUT}"
         )
     if not register.version:
         return _why_none_begins(state)
     if state.is_in_sync or not register.in_sync:
-        return "nobody leads"
+        return "no leader"
     found = {state.me.name: state.me.incarnation}
     found |= {name: link.hello.incarnation for name, link in state.links.items() if link.hello}
     whole = [
@@ -45,21 +45,19 @@ def why_nobody_leads(state: NodeState) -> str:
     if any(state.plan.kind(name) == DR for name in whole):
         away = _and(name for name in register.in_sync if name not in whole)
         return (
-            f"nobody leads: start {away}, or go on without it and without a loss: the dr node has "
+            f"no leader: start {away}, or go on without it and without a loss: the dr node has "
             "everything, `exctl dr promote`"
         )
     if whole:
-        return (
-            f"nobody leads: {_and(whole)} has everything; its alarms and its log say why it waits"
-        )
+        return f"no leader: {_and(whole)} has everything; its alarms and its log say why it waits"
     emptied = [name for name in register.in_sync if name in found]
     if emptied:
         return (
-            "nobody leads: what was acknowledged is complete only in the former data directory of "
+            "no leader: what was acknowledged is complete only in the former data directory of "
             f"{_and(emptied)}, which came back without it: start it with that one. {WAY_OUT}"
         )
     return (
-        f"nobody leads: what was acknowledged is complete only on {_and(register.in_sync)}, which "
+        f"no leader: what was acknowledged is complete only on {_and(register.in_sync)}, which "
         f"does not answer: start it with its data. {WAY_OUT}"
     )
 
@@ -68,16 +66,17 @@ def _why_not_again(state: NodeState) -> str:
     others = state.plan.data_nodes()
     if state.lacks_committed:
         return (
-            "nobody leads: this node was promoted, its log ends at entry "
-            f"{state.tail.last_index}, and entries up to {state.committed_told} were committed: "
-            f"this data directory is an old copy. Start it with its own; {_give_up(state)}"
+            f"no leader: this node was promoted, its log ends at entry {state.tail.last_index}, "
+            f"and entries up to {state.committed_told} were committed: this data directory is an "
+            f"old copy. Start it with its own; {_give_up(state)}"
         )
     if any(link.is_answered for link in state.links.values()):
-        return "nobody leads"
+        return "no leader"
     return (
-        f"nobody leads: this node was promoted and had other copies beside it, and none of "
+        "no leader: this node was promoted and had other copies beside it, and none of "
         f"{_and(others)} answers: they may have gone on without it. It leads once one of them "
-        "answers. If they are lost, or to do without them, `exctl dr promote` goes on here alone"
+        "answers. If they are lost, or to do without them, `exctl dr promote` continues here "
+        "alone"
     )
 
 
@@ -85,7 +84,7 @@ def _why_none_begins(state: NodeState) -> str:
     silent = [n for n in state.heard_first() if n not in state.links or not state.links[n].hello]
     if not silent:
         return _why_none_of_these(state)
-    text = f"nobody leads: the register is new, and begins once {_and(silent)} is heard"
+    text = f"no leader: the register is new, and begins once {_and(silent)} is heard"
     if state.plan.kind(silent[-1]) != DR:
         return text
     return (
@@ -97,8 +96,8 @@ def _why_none_begins(state: NodeState) -> str:
 def _give_up(state: NodeState) -> str:
     return (
         "if it is lost for good, and off (cut off alone, it takes orders all the same), write "
-        f"`given_up = {state.me.generation}` under [cluster] into every node.toml and start the "
-        "nodes anew: they go on with the longest log that is left"
+        f"`given_up = {state.me.generation}` under [cluster] into every node.toml and restart the "
+        "nodes: they continue with the longest log that is left"
     )
 
 
@@ -108,28 +107,28 @@ def _why_none_of_these(state: NodeState) -> str:
     for hello in hellos:
         if hello.kind == PROMOTED:
             return (
-                f"nobody leads: {hello.name} was promoted and is to lead; its alarms and its log "
-                "say why it waits"
+                f"no leader: {hello.name} was promoted and is to lead; its alarms and its log say "
+                "why it waits"
             )
     if not state.may_begin:
         return (
-            "nobody leads: the register is new, and what was acknowledged may be complete only on "
+            "no leader: the register is new, and what was acknowledged may be complete only on "
             f"the node that was promoted. Start it with its data; {_give_up(state)}"
         )
     for hello in hellos:
         if hello.kind == DR and hello.last_index > state.tail.last_index:
             return (
-                f"nobody leads: the dr node {hello.name} has the longest log: `exctl dr promote` "
-                "goes on with it"
+                f"no leader: the dr node {hello.name} has the longest log: `exctl dr promote` "
+                "continues with it"
             )
         if state.parts_from(hello):
             return (
-                f"nobody leads: the log of {hello.name} parts from the one here, and the register "
-                "that knew which was committed is gone. Right is the one whose last entry has the "
-                "higher epoch (`exctl journal dump`): set the directory of the other one aside and "
-                "start that node empty"
+                f"no leader: the log of {hello.name} diverges from the one here, and the register "
+                "that knew which was committed is gone. Keep the one whose last entry has the "
+                "higher epoch (`exctl journal dump`): set the directory of the other one aside "
+                "and start that node empty"
             )
-    return "nobody leads"
+    return "no leader"
 
 
 def _and(names: Iterable[str]) -> str:

@@ -21,11 +21,12 @@ from replication.protocol.takeover import Takeover
 from replication.register import RegisterValue
 
 OLD_GENERATION = (
-    "the cluster is in generation {0}: DR was promoted. This node is of an older one and refuses "
-    "to serve. Set its data directory aside (it tells what was lost), write `generation = {0}` "
-    "into its node.toml and start it: it takes everything from the node that leads. Only to go on "
-    "with the old data instead, and to lose all that the promoted node acknowledged, stop that "
-    "one, write `given_up = {0}` under [cluster] into every node.toml, and remove SUPERSEDED here"
+    "the cluster is in generation {0}: DR was promoted. This node belongs to an older one and "
+    "refuses to serve. Set its data directory aside (it shows what was lost), write `generation "
+    "= {0}` into its node.toml and start it: it copies everything from the primary. Only to go "
+    "on with the old data instead, and to lose all that the promoted node acknowledged, stop "
+    "that one, write `given_up = {0}` under [cluster] into every node.toml, and remove "
+    "SUPERSEDED here"
 )
 
 GIVEN_UP_HERE = (
@@ -64,7 +65,7 @@ class Roles:
         elif type(body) is m.Refused:
             self._on_refused(peer, envelope, body)
         elif envelope.cluster != state.cluster_hash:
-            self._refuse(peer, link, "WRONG_CLUSTER", f"{peer} is of another cluster")
+            self._refuse(peer, link, "WRONG_CLUSTER", f"{peer} belongs to another cluster")
         elif state.links[peer].hello is not None and envelope.generation == state.me.generation:
             state.last_heard[peer] = state.now_ns
             if state.alarms:

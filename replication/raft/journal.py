@@ -237,7 +237,7 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         try:
             self._file.append(batch)
         except OSError as error:
-            why = f"{self._file.name}: {error}; the voter stops, others go on"
+            why = f"{self._file.name}: {error}; the voter stops, the others continue"
             raise self.halt(why) from error
         self._pending.clear()
         self._batch_number += 1
@@ -257,7 +257,7 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         try:
             self._file.replace(content)
         except OSError as error:
-            why = f"{self._file.name}: {error}; the voter stops, others go on"
+            why = f"{self._file.name}: {error}; the voter stops, the others continue"
             raise self.halt(why) from error
         self._pending.clear()
         self._untold_seen.clear()

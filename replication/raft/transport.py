@@ -130,7 +130,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         try:
             message = unpack_message(frame)
         except msgspec.DecodeError as error:
-            self._refuse(peer, f"{peer} sends what is no message: {error}")
+            self._refuse(peer, f"{peer} sent a malformed message: {error}")
             return
         if isinstance(message, Greeting):
             self._on_greeting(peer, message)
@@ -246,7 +246,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         if not is_leader:
             self.dropped += 1  # the proposer sends it again
         elif message.command[0] != REGULAR or not self._is_command(peer, message.command[1:]):
-            self._refuse(peer, f"{peer} submits what is no command")
+            self._refuse(peer, f"{peer} submitted a malformed command")
         elif not self._journal.is_full:
             self._onMessageReceived(node, {"type": "apply_command", "command": message.command})
 

@@ -268,7 +268,7 @@ def test_retiring_is_final_and_asks(exctl: Exctl) -> None:
     retire = ("instrument", "update", symbol, "--status", "retired")
 
     refused = exctl(*retire, code=6)
-    assert f"retires {symbol} for ever; 1 orders are canceled, 2 accounts" in refused.stderr
+    assert f"permanently retires {symbol}; 1 orders are canceled, 2 accounts" in refused.stderr
     assert exctl.json("instrument", "show", symbol)["status"] == "INSTRUMENT_STATUS_ACTIVE"
     exctl("instrument", "update", "NOPE", "--status", "retired", "--yes", code=1)
     assert exctl.json(*retire, "--yes")["status"] == "INSTRUMENT_STATUS_RETIRED"

@@ -126,7 +126,7 @@ def test_a_new_register_does_not_choose_between_logs_that_part() -> None:
     lab.restart("b")
     lab.run(5_000)
     assert leaders(lab) == []
-    assert "the log of b parts from the one here" in alarm_of(lab["a"])
+    assert "the log of b diverges from the one here" in alarm_of(lab["a"])
     lab.kill("a")
     lab.restart("a", wiped=True)
     lab.run(1_000)

@@ -227,7 +227,7 @@ def test_what_is_no_message_is_dropped(trio: Trio) -> None:
     trio.registers["n1"].wait_ready(10.0)
     for frame in (b"", b"garbage", b"\x93\x02\x01", bytes(1000)):
         trio.registers["n1"].on_frame("n2", 1, frame)
-    trio.wait(lambda: "no message" in trio.registers["n1"].status().problem)
+    trio.wait(lambda: "malformed message" in trio.registers["n1"].status().problem)
     assert trio.registers["n1"].compare_and_set(0, value(1))
 
 

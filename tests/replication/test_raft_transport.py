@@ -238,7 +238,7 @@ def test_a_command_comes_from_who_it_says(bench: Bench) -> None:
     bench.hear("a", Submit(OWN_BOOT, b"\2pickled"))
     bench.tick()
     assert bench.journal.last_index == 2  # its own first entry
-    assert "submits what is no command" in bench.core.problems[0]
+    assert "submitted a malformed command" in bench.core.problems[0]
     bench.hear("a", Submit(OWN_BOOT, b"\0a-1"))
     bench.tick()
     assert bench.journal[-1] == (b"\0a-1", 3, term)

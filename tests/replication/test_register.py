@@ -21,7 +21,7 @@ FIRST = RegisterValue("c1", version=1, epoch=1, primary="n1", in_sync={"n1": 1})
 def test_a_register_of_another_cluster_is_refused() -> None:
     meta = MemoryMeta()
     SingleRegister(meta, "n1", "c1").compare_and_set(0, FIRST)
-    with pytest.raises(RegisterError, match="'c1', this node of 'c2'"):
+    with pytest.raises(RegisterError, match="'c1', this node to 'c2'"):
         SingleRegister(meta, "n1", "c2")
 
 

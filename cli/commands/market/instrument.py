@@ -262,8 +262,8 @@ def _confirm_retirement(app: App, symbol: str, *, yes: bool) -> None:
 
     orders, holders = app.run(impact)
     confirm(
-        f"retires {symbol} for ever; {orders} orders are canceled, {holders} accounts that hold it "
-        "cannot trade it any more",
+        f"permanently retires {symbol}; {orders} orders are canceled, {holders} accounts that "
+        "hold it cannot trade it any more",
         symbol,
         yes=yes,
     )

@@ -176,7 +176,7 @@ def end_day(app: App, at_ns: int | None, yes: bool, request_id: str | None) -> N
       exctl phase end-day --at "2026-03-09 17:00 America/New_York"
     """
     if at_ns is not None and at_ns <= time.time_ns():
-        raise click.UsageError(f"{show_time(at_ns)} lies in the past")
+        raise click.UsageError(f"{show_time(at_ns)} is in the past")
 
     async def foresee(client: AsyncClient) -> tuple[int, list[int]]:
         count = (await client.close_session("", validate_only=True)).canceled_count

@@ -123,7 +123,7 @@ class Loaded:
         try:
             judge(plan, now_ns=now_ns, random_end_max_ns=random_end_max_ns, zone=zone)
         except ScheduleFault as fault:
-            hint = "; --skip-past leaves out what is past" if "IN_THE_PAST" in fault.reason else ""
+            hint = "; --skip-past skips past steps" if "IN_THE_PAST" in fault.reason else ""
             warn(f"{fault}{hint}")
             sys.exit(exit_codes.REFUSED)
 

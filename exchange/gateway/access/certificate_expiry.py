@@ -33,14 +33,14 @@ class CertificateEnds(NamedTuple):
         if self.served_s - now_s <= EXPIRY_ALARM_S:
             return (
                 f"the API's certificate (tls.certificate_file) {_end(self.served_s)}, and without "
-                "it no client trusts this node: put a new one there, and its key; the node takes "
-                "them over by itself"
+                "it no client trusts this node: put a new one there, and its key; the node "
+                "reloads them"
             )
         if self.client_ca_s - now_s <= EXPIRY_ALARM_S:
             return (
-                f"the authority of the clients' certificates (tls.client_ca_file) "
+                "the authority of the clients' certificates (tls.client_ca_file) "
                 f"{_end(self.client_ca_s)}, and without it no client is let in: add the next one "
-                "to that file; the node takes it over by itself"
+                "to that file; the node reloads it"
             )
         return ""
 

@@ -39,7 +39,7 @@ class ConnectionEnd:
                 peers, self._condemned = self._condemned, set()
                 await asyncio.to_thread(end_connections, peers)
         except OSError as error:
-            log.warning("cannot end connections of strangers: %s", error)
+            log.warning("cannot end connections of unauthenticated clients: %s", error)
         finally:
             self._work = None
 

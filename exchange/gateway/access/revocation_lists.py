@@ -64,7 +64,7 @@ class RevocationLists:
         try:
             number = _number(certificate)
         except ValueError as error:
-            return f"whether this certificate was revoked cannot be told: {error}"
+            return f"the certificate's revocation status is unknown: {error}"
         return "this certificate was revoked" if number in self._revoked else ""
 
     def renew(self) -> bool:
@@ -74,7 +74,7 @@ class RevocationLists:
         try:
             self._revoked, self._until_s = _read(self._lists, self._authorities)
         except OperatorFault as error:
-            self._problem = f"{error}; who was revoked before still is, and nobody else"
+            self._problem = f"{error}; the previous list stays in force"
             return False
         self._problem = ""
         log.info(
@@ -88,9 +88,9 @@ class RevocationLists:
             return self._problem
         end = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(self._until_s))
         return (
-            f"{self._lists.key} = {self._lists.path!r} should have been renewed by {end}: whoever "
-            "was revoked since is still let in. Put the authority's newest list there; the node "
-            "takes it over by itself"
+            f"{self._lists.key} = {self._lists.path!r} should have been renewed by {end}: "
+            "certificates revoked since then are still accepted. Put the authority's newest list "
+            "there; the node reloads it"
         )
 
 

@@ -125,7 +125,7 @@ class ClusterControlServicer:
             raise ClientFault(
                 "LOSS_NOT_ACCEPTED",
                 "accept_loss must be true: what the old primary acknowledged after "
-                "accepted_log_index is lost; GetDrStatus tells the bound",
+                "accepted_log_index is lost; GetDrStatus reports the bound",
                 field="accept_loss",
             )
         view, log_index = await cluster.promote_dr(request.accepted_log_index, reason)

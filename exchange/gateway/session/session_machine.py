@@ -56,7 +56,7 @@ class SessionMachine:
             raise ClientFault("LOGON_EXPECTED", "the first message must hold `logon`")
         if message.request_nos:
             raise ClientFault(
-                "LOGON_EXPECTED", "`logon` stands alone; send commands after LogonAck"
+                "LOGON_EXPECTED", "`logon` must be sent alone; send commands after LogonAck"
             )
         self.state = SessionState.ACTIVE
         return message.logon

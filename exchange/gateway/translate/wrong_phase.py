@@ -23,9 +23,11 @@ def _cause(command: Any, directory: Directory) -> str:
         case Halt():
             return "this halt holds already"
         case Resume():
-            return "no halt of this or a wider scope is there to end: resume what was halted itself"
+            return (
+                "there is no halt of this or a wider scope: resume with the scope that was halted"
+            )
         case OpenSession(instrument_id=0):
-            return "no instrument is closed that could open now; what is halted has to be resumed"
+            return "no closed instrument can open now; halted instruments must be resumed"
     symbol = directory.symbol(command.instrument_id)
     phase = Phase(directory.phase(command.instrument_id)).name
     return f"{symbol} is in phase {phase}, which does not allow this step"

@@ -67,7 +67,7 @@ class LinkCertificates:
             except (LinkError, OperatorFault) as error:
                 self._files.could_not_be_used(now_s)
                 self._problem = (
-                    f"{error}. The links between nodes use what was there before: put a "
+                    f"{error}. The links between nodes keep the previous files: put a "
                     "certificate, its key and its authority there that fit each other"
                 )
         revocations = ""
@@ -80,9 +80,9 @@ class LinkCertificates:
         if not lists.why_refused(self._certificate):
             return ""
         return (
-            f"cluster.tls.cert = {self._tls.cert!r} was revoked, and no other node hears this one: "
-            "put a new certificate and its key there (`exctl pki issue`); the node takes them over "
-            "by itself"
+            f"cluster.tls.cert = {self._tls.cert!r} was revoked, and the other nodes refuse this "
+            "one: put a new certificate and its key there (`exctl pki issue`); the node reloads "
+            "them"
         )
 
     def _take_over(self) -> None:
@@ -122,9 +122,9 @@ def expiry_alarm(ends_s: float, now_s: float) -> str:
         return ""
     end = time.strftime("end on %Y-%m-%d", time.gmtime(ends_s)) if ends_s else "are not valid"
     return (
-        f"the certificates of the links between nodes {end}, and without them no node hears "
-        "another: make new ones (`exctl pki renew`) and put them in place of the old ones; the "
-        "nodes take them over by themselves"
+        f"the certificates of the links between nodes {end}, and without them the nodes cannot "
+        "connect: make new ones (`exctl pki renew`) and put them in place of the old ones; the "
+        "nodes reload them"
     )
 
 

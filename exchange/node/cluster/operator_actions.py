@@ -142,8 +142,8 @@ class ClusterSteering:
                 lag_ms=self._replicator.age_ns / NS_PER_MS,
                 silent_ms=silent_ms,
                 loss_bound=(
-                    f"at most {bound.entries} entries that the primary had told of, and whatever "
-                    f"it committed since it was heard last ({since})"
+                    f"at most {bound.entries} entries that the primary had announced, and "
+                    f"whatever it committed since it was heard last ({since})"
                 ),
                 generation=generation,
             )

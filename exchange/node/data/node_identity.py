@@ -39,7 +39,7 @@ class NodeFacts:
         stored = self._number(GENERATION_KEY)
         if stored and stored < generation:
             raise OperatorFault(
-                f"this data directory is of generation {stored}, the configuration says "
+                f"this data directory belongs to generation {stored}, the configuration says "
                 f"cluster.generation = {generation}: the DR node was promoted meanwhile. Move the "
                 "directory away and start the node with an empty one; it catches up"
             )
@@ -54,7 +54,7 @@ class NodeFacts:
         configured."""
         if stored > generation and not self.is_promoted:
             raise OperatorFault(
-                f"this data directory is of generation {stored}, the configuration says "
+                f"this data directory belongs to generation {stored}, the configuration says "
                 f"cluster.generation = {generation}: write `generation = {stored}` into node.toml"
             )
         incarnation = self._number(INCARNATION_KEY)

@@ -75,8 +75,7 @@ def _take_rules(data: DataDirectory) -> None:
             data.path,
             f"its log was written under the rules of {was}, this program has those of engine "
             f"version {ENGINE_VERSION} to {NEWEST_RULES}, which would make another state of it",
-            f"`exctl journal upgrade --data {data.path}` lets the market go on, if the last thing "
-            "it did was a snapshot. Else go on with the program that wrote it, or begin with an "
-            "empty directory (--data).",
+            f"`exctl journal upgrade --data {data.path}` migrates it if it ends with a snapshot. "
+            "Otherwise use the program that wrote it, or begin with an empty directory (--data).",
         )
     note_own_rules(data)

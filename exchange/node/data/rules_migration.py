@@ -67,7 +67,7 @@ def _see_state(data: DataDirectory) -> tuple[SnapshotInfo, bytes] | None:
         raise ForeignDataError(
             data.path,
             f"its newest snapshot is of entry {at}, its log ends at {journal.last_index}",
-            "Start it with the program that wrote it; when nobody trades any more, `exctl snapshot "
+            "Start it with the program that wrote it; once trading has stopped, `exctl snapshot "
             "create`, then stop it.",
         )
     try:

@@ -61,8 +61,8 @@ CLOCK_CORRECTION_NS = 5_000_000_000
 """A clock that is set back by less is waited for without a word."""
 
 NO_ROOM = (
-    "there is no room on the disk of the node that leads: it is below the reserve "
-    "(limits.disk_reserve_bytes), and only cancels, halts and kill switches are taken"
+    "the primary's free disk space is below the reserve (limits.disk_reserve_bytes), and only "
+    "cancels, halts and kill switches are accepted"
 )
 """What members read too; the alarm tells operators where and what to do."""
 

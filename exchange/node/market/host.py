@@ -292,8 +292,8 @@ class MarketHost:
             changed = leadership.changed
             if leadership.view != told:
                 told = leadership.view
-                who = told.primary or "nobody that is known here"
-                log.info("role %s, epoch %d: %s leads", told.role, told.epoch, who)
+                who = told.primary or "none"
+                log.info("role %s, epoch %d, leader: %s", told.role, told.epoch, who)
             found = leadership.answers_commands, leadership.may_read, leadership.may_tell
             if found != shown:
                 await self._show()
@@ -334,8 +334,8 @@ class MarketHost:
         text = ""
         if step_s := int(self._clock.step_ns / 1e9):
             text = (
-                f"this node's clock was set by {step_s:+} s: the market's time goes on as before, "
-                f"and follows after {FOLLOW_NS // 60 // 10**9} minutes. Set the clock right if it "
+                f"this node's clock was set by {step_s:+} s: market time ignores the step, and "
+                f"follows after {FOLLOW_NS // 60 // 10**9} minutes. Set the clock right if it "
                 "is wrong; if the new time is right, a restart of the node takes it at once"
             )
         elif until_ns:
@@ -353,7 +353,7 @@ class MarketHost:
         try:
             self._data.take_in_ballast(self.config.limits.disk_reserve_bytes)
         except OSError as error:  # a quota, say: it is missed only where the disk gets full
-            log.warning("no room is kept for a start on a full disk: %s", error)
+            log.warning("no space is reserved for a start on a full disk: %s", error)
 
     def _check_disk(self) -> None:
         reserve = self.config.limits.disk_reserve_bytes
@@ -362,9 +362,10 @@ class MarketHost:
             way_on = "" if self._around.cluster is None else ": `exctl cluster transfer` to another"
             text = (
                 f"{self._data.path}: free disk is below the reserve of {reserve >> 20} MiB "
-                "(limits.disk_reserve_bytes). While this node leads, only cancels, halts and kill "
-                f"switches are taken{way_on}. `exctl journal prune` makes room of old entries, and "
-                "[retention] keeps it; log_map_bytes and index_map_bytes bound it too, if given"
+                "(limits.disk_reserve_bytes). While this node leads, only cancels, halts and "
+                f"kill switches are accepted{way_on}. `exctl journal prune` frees space, and "
+                "[retention] does so automatically; log_map_bytes and index_map_bytes bound it "
+                "too, if given"
             )
         self.alarms.set(DISK, text)
 

@@ -117,8 +117,8 @@ class Leadership:
         if not self._log.may_serve:
             raise NotServing(
                 "NO_LEASE",
-                "this node leads but does not hear from the others, so it takes no commands; "
-                "another node may take over, or this one goes on shortly",
+                "the primary has lost contact with its peers and accepts no commands; retry "
+                "shortly",
             )
 
     def refuse_reads(self) -> None:
@@ -129,7 +129,9 @@ class Leadership:
         if role == PRIMARY and self._log.pause:  # without lease too: this says what to do about it
             raise NotServing("SINGLE_COPY_PAUSED", self._log.pause)
         if role == PRIMARY:
-            raise NotServing("NO_LEASE", "this node does not hear from the others; ask another one")
+            raise NotServing(
+                "NO_LEASE", "this node has lost contact with its peers; ask another one"
+            )
         raise NotServing(
             "NODE_FENCED", f"this node is {role}: it answers no reads; ask another one"
         )

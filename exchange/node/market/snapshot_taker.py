@@ -27,9 +27,9 @@ from exchange.node.market.snapshot_pace import SnapshotPace
 log = logging.getLogger("lockstep.node")
 
 NONE_TAKEN = (
-    "a snapshot was due and could not be taken while the market goes on ({lost}): the next start "
-    "will replay more of the log; give the node memory and processes, or run `exctl snapshot "
-    "create` when trading rests"
+    "a snapshot was due and could not be taken during trading ({lost}): the next start will "
+    "replay more of the log; give the node memory and processes, or run `exctl snapshot create` "
+    "when trading is quiet"
 )
 
 T = TypeVar("T")

@@ -40,7 +40,7 @@ async def test_who_comes_in_a_wrong_phase_is_told_which_one_it_is(venue: Venue) 
         return told.message
 
     assert "ABC is in phase CONTINUOUS" in await refusal("OpenSession", symbol="ABC")
-    assert "no instrument is closed" in await refusal("OpenSession")
+    assert "no closed instrument" in await refusal("OpenSession")
     assert "no halt" in await refusal("ResumeTrading", symbol="ABC", reason="calm")
     halt = pb.HaltTradingRequest(request_id="h", symbol="ABC", reason="news")
     await venue.admin.HaltTrading(halt, metadata=OPERATOR)

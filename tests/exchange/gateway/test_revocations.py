@@ -197,7 +197,7 @@ def test_a_list_that_cannot_be_used_changes_nothing_and_is_an_alarm(tmp_path: Pa
 
 
 def test_a_certificate_that_cannot_be_compared_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ClientFault, match="cannot be told"):
+    with pytest.raises(ClientFault, match="status is unknown"):
         Lists(tmp_path).authenticator.principal(
             {}, {"x509_pem_cert": [b"nonsense"]}, is_operator_call=False
         )

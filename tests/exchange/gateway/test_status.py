@@ -132,4 +132,4 @@ def test_not_leader_says_who_leads() -> None:
         "leader_endpoint": "127.0.0.1:7002",
         "epoch": "4",
     }
-    assert "no node leads now" in str(NotLeader("", "", 4))
+    assert "no leader" in str(NotLeader("", "", 4))

@@ -76,7 +76,7 @@ def test_it_serves_until_it_is_told_to_stop(tmp_path: Path) -> None:
     process.send_signal(signal.SIGTERM)
     status, _, log = finish(process)
     assert status == EXIT_OK
-    assert "told to stop by SIGTERM" in log
+    assert "was stopped by SIGTERM" in log
     assert log.rstrip().endswith("stopped in good order")
     assert not list((tmp_path / "data").glob("fault-*"))
 

@@ -97,7 +97,7 @@ def test_a_wait_is_as_long_as_it_says_where_nobody_answers() -> None:
 def test_a_day_ends_by_the_exchanges_clock(market: Exctl, monkeypatch: pytest.MonkeyPatch) -> None:
     """Where this machine's was behind, the refusal said `ends[1]` of a command without a moment."""
     past = market("phase", "end-day", "--at", "2020-01-01T00:00:00Z", "--yes", code=2)
-    assert "2020-01-01T00:00:00+00:00 lies in the past" in past.stderr
+    assert "2020-01-01T00:00:00+00:00 is in the past" in past.stderr
     now_ns = time.time_ns()
     monkeypatch.setattr(
         "cli.commands.market.phase.time.time_ns", lambda: now_ns - 60 * 1_000_000_000

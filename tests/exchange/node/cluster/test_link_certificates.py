@@ -166,7 +166,7 @@ def test_a_node_whose_certificate_was_revoked_is_cut_off_until_it_has_another(
     n1.node.wait_problem("n2", "n2: this certificate was revoked")
     assert len(heard.ups()) == 1
     n2.revoke(old)
-    assert "was revoked, and no other node hears this one" in n2.look()
+    assert "was revoked, and the other nodes refuse this one" in n2.look()
 
     n2.take(old)
     assert n2.look() == ""

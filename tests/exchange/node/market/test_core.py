@@ -333,7 +333,7 @@ async def test_what_the_core_says_of_itself() -> None:
         core = rig.core
         assert (core.cluster_id, core.node_name, core.epoch) == ("c1", "n1", 3)
         assert (core.role, core.age_ns) == ("stopped", 0)
-        with pytest.raises(NotLeader, match="no node leads now"):
+        with pytest.raises(NotLeader, match="no leader"):
             await rig.send(CreateMember("m1", "r1", "op"))
         assert core.engine_name == "reference"
         assert (core.applied_index, core.last_seq, core.feeds.subscriber_count) == (0, 0, 0)

@@ -137,7 +137,7 @@ async def test_no_market_is_held_for_a_snapshot_that_merely_fell_due() -> None:
         async with asyncio.timeout(10):
             while not rig.core.alarms.text_of("snapshot"):  # noqa: ASYNC110 - it tells nobody
                 await asyncio.sleep(0.002)
-        assert "could not be taken while the market goes on" in rig.core.alarms.text_of("snapshot")
+        assert "could not be taken during trading" in rig.core.alarms.text_of("snapshot")
         assert rig.snapshots == []
         asked = asyncio.create_task(rig.core.create_snapshot())
         (await engine.has_begun(2)).lose()
