@@ -1,165 +1,19 @@
-"""Query every endpoint and merge the answers into one view of the cluster.
-
-A node that does not answer is shown as unhealthy, with the primary's information about it.
-"""
+"""Ask every endpoint for its status."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from exchange.client import ClientError, parse_endpoints
-from exchange.client.messages import GetStatusResponse, NodeStatus, Register
-from exchange.model.rules_version import RULES_8
+from exchange.client.cluster_view import ClusterView
+from exchange.client.messages import GetStatusResponse
 
 if TYPE_CHECKING:
     from cli.framework.connection import Connection
 
 ASK_S = 1.5
 """A node that is up answers within milliseconds; the others are to be seen soon."""
-
-DOWN = "down"
-JOINING = "joining"
-STANDBY = "standby"
-NO_VOTE = "has no vote"
-"""In the alarm of a voter on probation, in every release."""
-
-
-TWO_MARKETS = (
-    "two markets take orders, and what one of them acknowledged will be lost. Stop the nodes of "
-    "one of them"
-)
-
-
-class ClusterView(NamedTuple):
-    """What the endpoints said: answers in their order, errors by endpoint."""
-
-    answers: Sequence[GetStatusResponse]
-    errors: dict[str, ClientError]
-
-    @property
-    def nodes(self) -> list[NodeStatus]:
-        """Each node once, by name.
-
-        Who follows a promoted dr node does not see its register: that one tells who is in sync.
-        """
-        found = {answer.nodes[0].name: answer.nodes[0] for answer in self.answers}
-        for answer in self._newest_first():
-            for node in answer.nodes[1:]:
-                if node.name not in found:
-                    found[node.name] = self._heard_of(node, answer.nodes[0].name)
-        for name, node in found.items():
-            if node.role == JOINING and self.register and name in self.register.in_sync:
-                found[name] = told = _copy(node)
-                told.role, told.in_sync = STANDBY, True
-        for one in self.leading:
-            rivals = [other.name for other in self.leading if other.generation != one.generation]
-            if rivals:
-                found[one.name] = told = _copy(one)
-                told.healthy = False
-                told.alarms.append(f"{rivals[0]} leads too, in another generation: {TWO_MARKETS}")
-        return [found[name] for name in sorted(found)]
-
-    @property
-    def leading(self) -> list[NodeStatus]:
-        """The nodes that say of themselves that they take orders."""
-        return [answer.nodes[0] for answer in self.answers if answer.nodes[0].may_serve]
-
-    @property
-    def foremost(self) -> NodeStatus | None:
-        """The node that takes orders, else one with an engine, else any; None = none answers."""
-        nodes = [answer.nodes[0] for answer in self.answers]
-        return max(nodes, key=lambda node: (node.may_serve, bool(node.engine)), default=None)
-
-    @property
-    def newest(self) -> GetStatusResponse:
-        """The answer of the node that knows most: with the register's newest version."""
-        return self._newest_first()[0]
-
-    @property
-    def register(self) -> Register | None:
-        """As the node with the newest version knows it; None for a single node, and of nobody."""
-        if not self.answers or not self.newest.HasField("register"):
-            return None
-        return self.newest.register
-
-    @property
-    def who_steers(self) -> str:
-        """Endpoint to ask for a change: the primary, else a data node that answers; "" = none."""
-        answering = {answer.nodes[0].name: answer.nodes[0] for answer in self.answers}
-        primary = self.newest.register.primary
-        if primary in answering:
-            return answering[primary].endpoint
-        return next((node.endpoint for node in answering.values() if node.kind == "data"), "")
-
-    @property
-    def is_healthy(self) -> bool:
-        """Whether every endpoint answers and no node is unwell."""
-        return not self.errors and all(node.healthy for node in self.nodes)
-
-    @property
-    def on_probation(self) -> list[str]:
-        """Voters with a new disk that may not vote yet."""
-        own = (answer.nodes[0] for answer in self.answers)
-        return [node.name for node in own if any(NO_VOTE in text for text in node.alarms)]
-
-    @property
-    def lacking(self) -> list[str]:
-        """Why the loss of a node would be felt now, in words; [] = work on the next one may begin.
-
-        Alarms do not count: one of a certificate stands until the last node has the new one.
-        """
-        found = [f"{endpoint} does not answer" for endpoint in sorted(self.errors)]
-        register = self.register
-        if register is None:
-            return found
-        leads = {answer.nodes[0].name: answer for answer in self.answers}.get(register.primary)
-        if leads is None or not leads.nodes[0].may_serve:
-            return [*found, f"{register.primary or 'nobody'} leads, and takes no orders"]
-        found += [f"{name} may not vote yet" for name in self.on_probation]
-        if not register.healthy:
-            found.append("the register has no majority")
-        for node in leads.nodes[1:]:
-            if node.name in register.fenced:
-                continue
-            if not node.connected:
-                found.append(f"{node.name} has no link to {register.primary}")
-            elif node.kind == "data" and node.name not in register.in_sync:
-                found.append(f"{node.name} is not in sync")
-        return found
-
-    def _newest_first(self) -> list[GetStatusResponse]:
-        return sorted(
-            self.answers,
-            key=lambda answer: (
-                answer.register.generation,
-                answer.register.version,
-                answer.header.epoch,
-            ),
-            reverse=True,
-        )
-
-    def _heard_of(self, node: NodeStatus, teller: str) -> NodeStatus:
-        told = _copy(node)
-        if node.endpoint in self.errors:
-            told.role, told.healthy, told.pid = DOWN, False, 0
-            told.alarms.append(f"does not answer at {node.endpoint}")
-        elif not node.connected:
-            told.healthy = False
-            told.alarms.append(f"{teller} has no link to it")
-        return told
-
-
-def rules_of(node: NodeStatus) -> tuple[int, int]:
-    """The active and the newest rules version of a node; release 0.1.0 reports neither."""
-    return node.rules_version or RULES_8, node.newest_rules_version or RULES_8
-
-
-def _copy(node: NodeStatus) -> NodeStatus:
-    copy = NodeStatus()
-    copy.CopyFrom(node)
-    return copy
 
 
 async def ask_all(connection: Connection) -> ClusterView:

@@ -172,6 +172,17 @@ class ResumingStream(Generic[Item]):
         finally:
             self._is_asked = False
 
+    async def next_batch(self) -> list[Item]:
+        """The items of one message, possibly none. Afterwards `next_seq` is just past them."""
+        if not self._items:
+            message = await self._message()
+            self._items.extend(self._items_of(message))
+            self._told_seq = message.seq
+        items = list(self._items)
+        self._items.clear()
+        self.next_seq = self._told_seq + 1
+        return items
+
     async def __aenter__(self) -> Self:
         """Begin: what happens after this is told. An error is raised by the first item."""
         try:

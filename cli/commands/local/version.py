@@ -22,8 +22,9 @@ def version(app: App) -> None:
     import platform
     import sysconfig
 
-    from cli.inspection.cluster_view import ask_all, rules_of
+    from cli.inspection.cluster_view import ask_all
     from exchange import __version__
+    from exchange.client.cluster_view import rules_of
     from exchange.model.built_from import why_absent
     from exchange.model.rules_version import NEWEST_RULES
 

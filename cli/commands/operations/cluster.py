@@ -189,7 +189,7 @@ def upgrade(app: App, yes: bool, request_id: str | None) -> None:
     Examples:
       exctl cluster upgrade
     """
-    from cli.inspection.cluster_view import rules_of
+    from exchange.client.cluster_view import rules_of
     from exchange.model.rules_version import NEWEST_RULES
 
     nodes = [answer.nodes[0] for answer in ask_nodes(app).answers]

@@ -15,7 +15,7 @@ from cli.framework.verb import App, Verb, code_of, noun, reason_option, tell, wi
 from exchange.model.units import NEVER_MS
 
 if TYPE_CHECKING:
-    from cli.inspection.cluster_view import ClusterView
+    from exchange.client.cluster_view import ClusterView
     from exchange.client.messages import GetDrStatusResponse, PromoteDrResponse, TestDrResponse
 
 dr = noun("dr", "Inspect, test and promote the DR node.")
@@ -87,7 +87,7 @@ def promote(app: App, node: str, reason: str, yes: bool) -> None:
     Example:
       exctl dr promote --reason "data centre lost"
     """
-    from cli.inspection.cluster_view import TWO_MARKETS
+    from exchange.client.cluster_view import TWO_MARKETS
 
     view = ask_nodes(app)
     endpoint = _dr_endpoint(view, node)

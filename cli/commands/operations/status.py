@@ -15,7 +15,7 @@ from cli.framework.params import Seconds
 from cli.framework.verb import App, Verb, code_of, tell, with_app
 
 if TYPE_CHECKING:
-    from cli.inspection.cluster_view import ClusterView
+    from exchange.client.cluster_view import ClusterView
     from exchange.client.messages import NodeStatus, Register
 
 DIGEST_CHARS = 8
@@ -28,7 +28,7 @@ def _own(cell: Callable[[NodeStatus], object]) -> Callable[[NodeStatus], object]
 
 
 def _rules(node: NodeStatus) -> str:
-    from cli.inspection.cluster_view import rules_of
+    from exchange.client.cluster_view import rules_of
 
     active, newest = rules_of(node)
     return f"{active if node.engine else '-'}/{newest}"

@@ -249,10 +249,20 @@ class Context(Generic[C]):
         """A client on the shared connection with a principal's rights and rate limits."""
         return self._clients(principal)
 
-    def connect(self, principal: Principal) -> AsyncClient:
-        """As `client_for`, on a connection of its own for long streams. The caller closes it."""
-        client = self._link.connect()
-        client.metadata = self.client_for(principal).metadata
+    def connect(
+        self,
+        principal: Principal | None = None,
+        *,
+        endpoints: Sequence[str] = (),
+        followers: bool = False,
+    ) -> AsyncClient:
+        """As `client_for`, on a connection of its own for long streams. The caller closes it.
+
+        Without a principal it has the service's rights. It goes to the primary, unless given
+        `endpoints` or `followers`.
+        """
+        client = self._link.connect(endpoints, followers=followers)
+        client.metadata = self._clients(principal).metadata
         return client
 
     def audit(

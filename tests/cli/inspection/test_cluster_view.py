@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from cli.inspection.cluster_view import ClusterView
 from exchange.client import ClientError, Fault
+from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import GetStatusResponse, NodeStatus, Register
 
 

@@ -12,7 +12,7 @@ import pytest
 from click.testing import Result
 
 from cli.commands.operations import dr
-from cli.inspection.cluster_view import ClusterView
+from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import NodeStatus as ToldStatus
 from exchange.gateway.cluster_ports import DrStatus, RegisterView
 from exchange.gateway.ports import NodeStatus
