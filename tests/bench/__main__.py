@@ -26,6 +26,7 @@ from tests.bench.encryption_bench import bench_encryption
 from tests.bench.feed_bench import bench_feed
 from tests.bench.figures import Report
 from tests.bench.flow_bench import bench_flow
+from tests.bench.import_bench import bench_import
 from tests.bench.latency_bench import bench_latency
 from tests.bench.links_bench import bench_links
 from tests.bench.machine import machine
@@ -57,6 +58,7 @@ SECTIONS: dict[str, Bench] = {
     "feed": lambda report, where, quick: bench_feed(report, where, quick=quick),
     "strangers": lambda report, where, quick: bench_strangers(report, where, quick=quick),
     "encryption": lambda report, where, quick: bench_encryption(report, where, quick=quick),
+    "import": lambda report, where, quick: bench_import(report, where, quick=quick),
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }
 

@@ -58,6 +58,8 @@ def test_the_market_maker_quotes_and_leans_against_its_position(node: Up) -> Non
     assert quoting.stdout is not None
     try:
         assert quoting.stdout.readline() == "99.95 / 100.05, position 0\n"
+        for member, side in (("mm1", "buy"), ("bob", "sell")):  # another instrument must not count
+            Exctl(node.endpoint)("order", "submit", "--member", member, "XYZ", side, "900", "25")
         Exctl(node.endpoint)("order", "submit", "--member", "bob", "ABC", "sell", "10", "market")
         quotes = [quoting.stdout.readline() for _ in range(4)]
         assert "99.89 / 99.99, position 10\n" in quotes

@@ -21,6 +21,7 @@ from exchange.errors import (
     Overloaded,
 )
 from exchange.feeds.subscription import HistoryGone, SlowReader
+from exchange.gateway.metrics import CODE_NAMES
 from exchange.gateway.server import MARKET_MODULES
 from exchange.gateway.translate.status import REASONS, answer, code_of_refusal
 from exchange.model.reject import RejectReason
@@ -133,3 +134,12 @@ def test_not_leader_says_who_leads() -> None:
         "epoch": "4",
     }
     assert "no leader" in str(NotLeader("", "", 4))
+
+
+def test_service_config_never_retries_a_cluster_operation() -> None:
+    retried = [name for row in SERVICE_CONFIG if "retryPolicy" in row for name in row["name"]]
+    assert "exchange.api.v1.ClusterService" not in {name["service"] for name in retried}
+
+
+def test_metric_labels_are_spelled_as_in_grpc_go() -> None:
+    assert {"OK", "Canceled", "InvalidArgument"} <= set(CODE_NAMES.values())

@@ -199,7 +199,7 @@ async def test_a_second_node_on_the_same_directory_is_refused(tmp_path: Path) ->
 async def test_the_directory_of_another_node_is_refused(tmp_path: Path) -> None:
     async with running(config(tmp_path)):
         pass
-    with pytest.raises(OperatorFault, match=r"of node 'n1'.*node_name = 'n2'"):
+    with pytest.raises(OperatorFault, match=r"belongs to node 'n1'.*node_name = 'n2'"):
         await Node(config(tmp_path, node_name="n2")).start()
     async with running(config(tmp_path)) as node:
         assert node.core.epoch == 2  # the refused start took none

@@ -129,3 +129,14 @@ def test_what_makes_no_sessions_is_refused_by_name(
         read_sessions(calendar, first, last)
 
     assert caught.value.reason == reason
+
+
+def test_a_saturday_session_and_orthodox_easter_are_computed() -> None:
+    found = read_sessions("XBOM", date(2025, 1, 31), date(2025, 2, 3))
+    assert date(2025, 2, 1) in [one.day for one in found.sessions]
+    assert len(read_sessions("ASEX", date(2026, 4, 9), date(2026, 4, 14)).sessions) == 2
+
+
+def test_a_weekend_after_a_holiday_has_no_session() -> None:
+    with pytest.raises(ScheduleFault, match="NO_SESSION"):
+        read_sessions("XNYS", date(2026, 12, 26), date(2026, 12, 27))

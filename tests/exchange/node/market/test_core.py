@@ -164,7 +164,7 @@ async def test_an_alarm_of_the_disk_refuses_commands_and_others_do_not() -> None
         await rig.stock()
         rig.core.alarms.set("disk", "no room")
         assert list(rig.core.alarms.texts) == ["the clock is off", "no room"]
-        with pytest.raises(Overloaded, match="no room") as raised:
+        with pytest.raises(Overloaded, match="free disk space") as raised:
             await rig.send(buy(1, "a", 10, 1000))
         assert raised.value.reason == "DISK_NEARLY_FULL"
         halt = Halt(1, 0, 0, "h1", "op", "no disk")
