@@ -8,6 +8,7 @@ from decimal import Decimal
 from exchange.api.v1 import asset_service_pb2 as pb
 from exchange.client.caller import Caller
 from exchange.client.commands import new_id
+from exchange.client.decimals import amount_text
 
 
 class AssetCalls(Caller):
@@ -45,6 +46,6 @@ class AssetCalls(Caller):
             member=member,
             account=account,
             asset=asset,
-            amount=f"{amount:f}" if isinstance(amount, Decimal) else amount,
+            amount=amount_text(amount),
         )
         return (await self._command(self._assets.SetWithdrawalHold, request, request.request_id))[0]

@@ -25,6 +25,7 @@ from exchange.client.retry import Attempts
 from exchange.client.route import Line, NeverConnects, Route, is_cancelled
 from exchange.client.unreached import why_unreached
 from exchange.model.instrument import NAME_PATTERN
+from exchange.model.price_scale import PriceScale
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
@@ -133,6 +134,7 @@ class Caller:
         self._metadata = _credentials(member, operator, token)
         self._chance = random.Random()
         self._qty_decimals: dict[str, tuple[float, int]] = {}
+        self._scales: dict[str, PriceScale] = {}
         service = MARKET_DATA_SERVICE if followers else ORDER_SERVICE
         # The channels belong to the event loop that runs now.
         route = Route(

@@ -11,6 +11,7 @@ from exchange.api.v1.order_service_pb2 import CancelOrder, MassCancel, NewOrder,
 from exchange.client.api_number import number
 from exchange.client.decimals import Number, price_units
 from exchange.model.enums import BookKind, OrderFlag, OrdType, Side, StpMode, TimeInForce
+from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 from exchange.model.units import NS_PER_S
 
 MARKET = "market"
@@ -42,6 +43,7 @@ def new_order(
     ord_type: OrdType | str | int | None = None,
     book: BookKind | str | int | None = None,
     terms: OrderTerms | None = None,
+    scale: PriceScale = DEFAULT_SCALE,
 ) -> NewOrder:
     """A new order. Whatever is an enum may be its name, or its number as messages hold it.
 
@@ -61,6 +63,7 @@ def new_order(
         ord_type: or its name; None = LIMIT with a price, MARKET without.
         book: or its name; None = the lit book.
         terms: stop, trail, peg and so on (`Terms.order_terms`).
+        scale: of the instrument (`price_scale`); one with its own scale rejects the default.
 
     Raises:
         TypeError: a float.
@@ -75,10 +78,10 @@ def new_order(
         ord_type=number(OrdType, plain_type if ord_type is None else ord_type),
         time_in_force=number(TimeInForce, tif),
         order_qty=qty,
-        price=0 if price is None or is_market else price_units(price),
+        price=0 if price is None or is_market else price_units(price, scale),
         account=account,
         stp_mode=number(StpMode, stp_mode),
-        flags=int(flags) | (OrderFlag.POST_ONLY if post_only else 0),
+        flags=int(flags) | scale.order_flags | (OrderFlag.POST_ONLY if post_only else 0),
         expire_time=_timestamp(expire_ns) if expire_ns else None,
         book=number(BookKind, book),
         terms=terms,
@@ -104,14 +107,18 @@ def replace_order(
     price: Number = 0,
     cl_ord_id: str | None = None,
     terms: ChangedTerms | None = None,
+    scale: PriceScale = DEFAULT_SCALE,
 ) -> ReplaceOrder:
     """Give an order new terms: `qty` is the new total, base units; 0 keeps what is."""
+    if not scale.is_default:
+        given, terms = terms, ChangedTerms(price_scaled=True)
+        terms.MergeFrom(given or ChangedTerms())
     return ReplaceOrder(
         cl_ord_id=new_id() if cl_ord_id is None else cl_ord_id,
         orig_cl_ord_id=orig_cl_ord_id,
         order_id=order_id,
         order_qty=qty,
-        price=price_units(price),
+        price=price_units(price, scale),
         terms=terms,
     )
 
@@ -122,9 +129,11 @@ def mass_cancel(
     account: str = "",
     side: Side | str | int | None = None,
     cl_ord_id: str | None = None,
+    quotes_only: bool = False,
 ) -> MassCancel:
     """Cancel all own open orders that pass the filters; "" and None = any."""
     return MassCancel(
+        quotes_only=quotes_only,
         cl_ord_id=new_id() if cl_ord_id is None else cl_ord_id,
         symbol=symbol,
         account=account,

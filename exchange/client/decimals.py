@@ -11,6 +11,7 @@ from __future__ import annotations
 from decimal import Decimal, InvalidOperation
 
 from exchange.api.v1.common_pb2 import Instrument
+from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 from exchange.model.units import PRICE_DECIMALS
 
 Number = int | str | Decimal
@@ -20,13 +21,15 @@ INT64_MAX = (1 << 63) - 1
 EXPONENT_MAX = 40  # 10**40 is far beyond int64; more digits would only cost memory
 
 
-def price_units(price: Number) -> int:
-    """A price in units of 1e-9.
+def price_units(price: Number, scale: PriceScale = DEFAULT_SCALE) -> int:
+    """A price in the units of a scale, by default 1e-9.
 
     Raises:
         TypeError: it is a float, bool or something else.
         ValueError: it is no number, has more than 9 decimals or does not fit int64.
     """
+    if isinstance(price, str | Decimal) and not scale.is_default:
+        return scale.units(price)
     return scaled(price, PRICE_DECIMALS, "price")
 
 
@@ -59,6 +62,12 @@ def max_order_value(instrument: Instrument) -> Decimal:
     """An instrument's `max_order_notional` in its currency; 0 = no limit."""
     decimals = PRICE_DECIMALS + instrument.qty_decimals
     return decimal_of(int(instrument.max_order_notional or 0), decimals)
+
+
+def amount_text(amount: Number) -> str:
+    """An amount of money as the API takes it. Unlike a price, an int is whole currency units."""
+    check_number(amount, "amount")
+    return f"{amount:f}" if isinstance(amount, Decimal) else str(amount)
 
 
 def check_number(value: object, what: str) -> None:

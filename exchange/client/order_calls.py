@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
+from decimal import Decimal
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Order
 from exchange.client import commands
 from exchange.client.decimals import Number, check_number, quantity_units
+from exchange.client.errors import RefusedError
 from exchange.client.order_session import OrderSession
 from exchange.client.outcome import MassCancelOutcome, OrderOutcome
 from exchange.client.reference_data_calls import ReferenceDataCalls
 from exchange.client.streams import Call, ResumingStream, messages_of
 from exchange.client.terms import Terms
 from exchange.model.enums import BookKind, OrderFlag, OrdType, Side, StpMode, TimeInForce
+from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 
 
 class OrderCalls(ReferenceDataCalls):
@@ -36,6 +39,7 @@ class OrderCalls(ReferenceDataCalls):
         ord_type: OrdType | str | int | None = None,
         book: BookKind | str | int | None = None,
         terms: Terms | None = None,
+        scale: PriceScale | None = None,
     ) -> OrderOutcome:
         """Enter an order; returns when it is durable and applied, also if it was refused.
 
@@ -57,30 +61,46 @@ class OrderCalls(ReferenceDataCalls):
             ord_type: or its name; None = LIMIT with a price, MARKET without.
             book: or its name; None = the lit book. A dark order without a price takes any midpoint.
             terms: stop, trail, peg, tranche and so on.
+            scale: of the instrument. None = looked up, unless a price is an int: that means units
+                of 1e-9, which an instrument with another scale rejects.
 
         Raises:
             OutcomeUnknownError: sent, not answered in time; repeat with the same cl_ord_id.
             ClientError: not admitted (errors.py).
             TypeError: a float. ValueError: no number, side, order type, peg or time in force.
         """
-        scale = await self.qty_decimals(symbol) if terms and terms.needs_scale() else 0
-        order = commands.new_order(
-            symbol,
-            side,
-            await self._base_units(symbol, qty),
-            price,
-            cl_ord_id=cl_ord_id,
-            tif=tif,
-            account=account,
-            post_only=post_only,
-            flags=flags,
-            stp_mode=stp_mode,
-            expire_ns=expire_ns,
-            ord_type=ord_type,
-            book=book,
-            terms=terms.order_terms(scale) if terms else None,
-        )
-        return await self.send(order)
+        decimals = await self.qty_decimals(symbol) if terms and terms.needs_scale() else 0
+        units = await self._base_units(symbol, qty)
+
+        def order(scale: PriceScale) -> pb.NewOrder:
+            return commands.new_order(
+                symbol,
+                side,
+                units,
+                price,
+                cl_ord_id=cl_ord_id,
+                tif=tif,
+                account=account,
+                post_only=post_only,
+                flags=flags,
+                stp_mode=stp_mode,
+                expire_ns=expire_ns,
+                ord_type=ord_type,
+                book=book,
+                terms=terms.order_terms(decimals, scale) if terms else None,
+                scale=scale,
+            )
+
+        if scale is not None or not _are_displayed(price, terms):
+            return await self.send(order(scale or DEFAULT_SCALE))
+        if symbol not in self._scales and (plain := _if_default_fits(order)):
+            # Most instruments have the default scale, so the first order saves the lookup.
+            try:
+                return await self.send(plain)
+            except RefusedError as refused:
+                if refused.reason != "PRICE_SCALE_REQUIRED":
+                    raise
+        return await self.send(order(await self.price_scale(symbol)))
 
     async def cancel_order(
         self, orig_cl_ord_id: str = "", *, order_id: int = 0, cl_ord_id: str | None = None
@@ -99,18 +119,23 @@ class OrderCalls(ReferenceDataCalls):
         price: Number = 0,
         cl_ord_id: str | None = None,
         terms: Terms | None = None,
+        scale: PriceScale | None = None,
     ) -> OrderOutcome:
         """Give an order a new total quantity, price or terms (RULEBOOK R4.4); 0 keeps what is.
 
-        A decimal quantity asks the exchange first which instrument the order is of. Raises as
-        submit_order.
+        The order's instrument is looked up first for a decimal quantity, and for a decimal price
+        once this client has met a scaled instrument. Raises as submit_order.
         """
         check_number(qty, "quantity")
-        scale = 0
-        if not isinstance(qty, int) or (terms and terms.needs_scale()):
+        decimals = 0
+        finds_scale = scale is None and _are_displayed(price, terms)
+        may_be_scaled = finds_scale and not all(x.is_default for x in self._scales.values())
+        if may_be_scaled or not isinstance(qty, int) or (terms and terms.needs_scale()):
             order = await self.get_order(orig_cl_ord_id, order_id=order_id)
-            scale = await self.qty_decimals(order.symbol)
+            scale = await self.price_scale(order.symbol) if finds_scale else scale
+            decimals = await self.qty_decimals(order.symbol)
             qty = await self._base_units(order.symbol, qty)
+        scale = scale or DEFAULT_SCALE
         return await self.send(
             commands.replace_order(
                 orig_cl_ord_id,
@@ -118,7 +143,8 @@ class OrderCalls(ReferenceDataCalls):
                 qty=qty,
                 price=price,
                 cl_ord_id=cl_ord_id,
-                terms=terms.changed_terms(scale) if terms else None,
+                terms=terms.changed_terms(decimals, scale) if terms else None,
+                scale=scale,
             )
         )
 
@@ -129,10 +155,11 @@ class OrderCalls(ReferenceDataCalls):
         account: str = "",
         side: Side | str | int | None = None,
         cl_ord_id: str | None = None,
+        quotes_only: bool = False,
     ) -> MassCancelOutcome:
         """Cancel all own open orders that pass the filters. Raises as submit_order."""
         command = commands.mass_cancel(
-            symbol=symbol, account=account, side=side, cl_ord_id=cl_ord_id
+            symbol=symbol, account=account, side=side, cl_ord_id=cl_ord_id, quotes_only=quotes_only
         )
         request = pb.MassCancelOrdersRequest(mass_cancel=command)
         # A repeat is not told how many there were: with one endpoint nothing is won by it either.
@@ -260,6 +287,20 @@ class OrderCalls(ReferenceDataCalls):
         if isinstance(qty, int):
             return qty
         return quantity_units(qty, await self.qty_decimals(symbol))
+
+
+def _if_default_fits(build: Callable[[PriceScale], pb.NewOrder]) -> pb.NewOrder | None:
+    try:
+        return build(DEFAULT_SCALE)
+    except ValueError as error:
+        if str(error).startswith("price"):
+            return None
+        raise
+
+
+def _are_displayed(price: Number | None, terms: Terms | None) -> bool:
+    prices = (price, *(terms.prices() if terms else ()))
+    return all(isinstance(each, str | Decimal) for each in prices if each)
 
 
 def _outcome(

@@ -7,6 +7,8 @@ import time
 from exchange.api.v1 import reference_data_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.caller import Caller
+from exchange.client.errors import NotFoundError
+from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 
 INSTRUMENT_TTL_S = 60.0
 """How long a scale is remembered. It changes only by an operator, while no order is open; trade in
@@ -21,6 +23,7 @@ class ReferenceDataCalls(Caller):
         request = pb.GetInstrumentRequest(symbol=symbol)
         instrument = (await self._call(self._reference_data.GetInstrument, request)).instrument
         self._qty_decimals[symbol] = (time.monotonic(), instrument.qty_decimals)
+        self._scales[symbol] = PriceScale.of(instrument)
         return instrument
 
     async def list_instruments(self) -> list[Instrument]:
@@ -38,3 +41,15 @@ class ReferenceDataCalls(Caller):
         if time.monotonic() - asked_at > INSTRUMENT_TTL_S:
             return (await self.get_instrument(symbol)).qty_decimals
         return decimals
+
+    async def price_scale(self, symbol: str) -> PriceScale:
+        """The price scale of an instrument; the default for an unknown symbol.
+
+        A default scale is cached for good, because the exchange rejects it where it is wrong.
+        """
+        if self._scales.get(symbol) != DEFAULT_SCALE:
+            try:
+                await self.qty_decimals(symbol)
+            except NotFoundError:
+                return DEFAULT_SCALE
+        return self._scales[symbol]

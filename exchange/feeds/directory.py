@@ -85,6 +85,8 @@ class Directory:
         known = self._instruments.get(instrument.instrument_id)
         if known is None or known.symbol != instrument.symbol:
             self._named.append(instrument)
+        if known is not None:
+            del self._by_symbol[known.symbol]
         self._instruments[instrument.instrument_id] = instrument
         self._by_symbol[instrument.symbol] = instrument
         self._phases.setdefault(instrument.instrument_id, Phase.CLOSED)
@@ -110,7 +112,7 @@ class Directory:
         """Instruments and accounts in the order in which they got their names, from a position on.
 
         For tables of names that are kept elsewhere: what is new since `position` was
-        `named_count`. A name is never taken away.
+        `named_count`. A renamed instrument appears again.
         """
         return self._named[position:]
 

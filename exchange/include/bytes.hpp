@@ -14,6 +14,7 @@ namespace lockstep {
 
 constexpr int kListMax = 3000;
 constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kExtensionMark = 0xFF;
 
 // A growing buffer. `room` must be asked for before writing; a record never exceeds kRecordMax.
 class Out {
@@ -171,6 +172,7 @@ class In {
   In(const uint8_t* at, const uint8_t* end) : at_(at), end_(end) {}
 
   std::string error;
+  bool extended = true;  // whether records may have extensions
 
   const uint8_t* at() const { return at_; }
   size_t left() const { return static_cast<size_t>(end_ - at_); }
@@ -206,6 +208,13 @@ class In {
     return true;
   }
 
+  // Skips the mark of an extension, if one follows.
+  [[gnu::always_inline]] bool extension() {
+    if (at_ == end_ || *at_ != kExtensionMark || !extended) return false;
+    ++at_;
+    return true;
+  }
+  bool empty_extension(const char* record) { return fail(std::string(record) + ": an empty extension"); }
   bool blob(std::string_view& to, size_t longest, const char* field) {
     size_t n = left() < 2 ? longest + 1 : u16();
     if (n > longest || n > left()) return fail(std::string(field) + ": its length does not fit");

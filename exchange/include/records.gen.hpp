@@ -43,7 +43,7 @@ enum : int { ALLOW_ = 1, CANCEL_INCOMING_ = 2, CANCEL_RESTING_ = 3, CANCEL_BOTH_
 constexpr bool is_StpMode(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace OrderFlag {
-enum : int { POST_ONLY_ = 1, HIDDEN_ = 2, ALL_OR_NONE_ = 4, REDUCE_ONLY_ = 8, POST_ONLY_REPRICE_ = 16, DARK_BOOK_ = 32 };
+enum : int { POST_ONLY_ = 1, HIDDEN_ = 2, ALL_OR_NONE_ = 4, REDUCE_ONLY_ = 8, POST_ONLY_REPRICE_ = 16, DARK_BOOK_ = 32, SHORT_SELL_ = 64, SHORT_EXEMPT_ = 128, AGENCY_ = 256, PRINCIPAL_ = 512, RISKLESS_PRINCIPAL_ = 1024, QUOTE_ = 2048, PRICE_SCALED_ = 4096 };
 }
 
 namespace TrailUnit {
@@ -97,9 +97,34 @@ enum : int { CLOSING_AUCTION_ = 1, LAST_TRADE_ = 2, REFERENCE_ = 3 };
 constexpr bool is_ClosingPriceSource(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CancelReason {
-enum : int { REQUESTED_ = 1, MASS_CANCEL_ = 2, UNFILLED_REMAINDER_ = 3, FOK_NOT_FILLABLE_ = 4, SELF_TRADE_PREVENTION_ = 5, CANCEL_ON_TRADING_HALT_ = 6, KILL_SWITCH_ = 7, CANCEL_ON_DISCONNECT_ = 8, REPLACED_TO_CUM_QTY_ = 9, CANCELED_BY_OPERATOR_ = 10, INSTRUMENT_RETIRED_ = 11, END_OF_DAY_ = 12, GOOD_TILL_DATE_ = 13, LINKED_ORDER_EXECUTED_ = 14, MIN_QTY_NOT_FILLABLE_ = 15, PEG_REPRICED_ = 16, POST_ONLY_REPRICED_ = 17, REDUCE_ONLY_POSITION_ = 18, POST_ONLY_WOULD_TAKE_ = 19, AUCTION_UNEXECUTED_ = 20, AUCTION_PRICED_ = 21, BAND_REPRICED_ = 22, FORCED_LIQUIDATION_ = 25, EMERGENCY_CLOSE_ = 26, DARK_BOOK_CLOSED_ = 30, CORPORATE_ACTION_ = 31 };
+enum : int { REQUESTED_ = 1, MASS_CANCEL_ = 2, UNFILLED_REMAINDER_ = 3, FOK_NOT_FILLABLE_ = 4, SELF_TRADE_PREVENTION_ = 5, CANCEL_ON_TRADING_HALT_ = 6, KILL_SWITCH_ = 7, CANCEL_ON_DISCONNECT_ = 8, REPLACED_TO_CUM_QTY_ = 9, CANCELED_BY_OPERATOR_ = 10, INSTRUMENT_RETIRED_ = 11, END_OF_DAY_ = 12, GOOD_TILL_DATE_ = 13, LINKED_ORDER_EXECUTED_ = 14, MIN_QTY_NOT_FILLABLE_ = 15, PEG_REPRICED_ = 16, POST_ONLY_REPRICED_ = 17, REDUCE_ONLY_POSITION_ = 18, POST_ONLY_WOULD_TAKE_ = 19, AUCTION_UNEXECUTED_ = 20, AUCTION_PRICED_ = 21, BAND_REPRICED_ = 22, FORCED_LIQUIDATION_ = 25, EMERGENCY_CLOSE_ = 26, DARK_BOOK_CLOSED_ = 30, CORPORATE_ACTION_ = 31, INSTRUMENT_EXPIRED_ = 40, TICK_SIZE_CHANGED_ = 41, BRACKET_ = 42, QUOTE_REPLACED_ = 43, QUOTE_PROTECTION_ = 44 };
 }
-constexpr bool is_CancelReason(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 15 || v == 16 || v == 17 || v == 18 || v == 19 || v == 20 || v == 21 || v == 22 || v == 25 || v == 26 || v == 30 || v == 31; }
+constexpr bool is_CancelReason(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 15 || v == 16 || v == 17 || v == 18 || v == 19 || v == 20 || v == 21 || v == 22 || v == 25 || v == 26 || v == 30 || v == 31 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44; }
+
+namespace Allocation {
+enum : int { PRICE_TIME_ = 1, PRO_RATA_ = 2 };
+}
+constexpr bool is_Allocation(int64_t v) { return v == 1 || v == 2; }
+
+namespace ShortSaleRule {
+enum : int { UNRESTRICTED_ = 1, MARKED_ = 2, EXEMPT_ONLY_ = 3 };
+}
+constexpr bool is_ShortSaleRule(int64_t v) { return v == 1 || v == 2 || v == 3; }
+
+namespace OptionType {
+enum : int { CALL_ = 1, PUT_ = 2 };
+}
+constexpr bool is_OptionType(int64_t v) { return v == 1 || v == 2; }
+
+namespace ExerciseStyle {
+enum : int { EUROPEAN_ = 1, AMERICAN_ = 2 };
+}
+constexpr bool is_ExerciseStyle(int64_t v) { return v == 1 || v == 2; }
+
+namespace DayCount {
+enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E_360_ = 5 };
+}
+constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
 enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
@@ -243,8 +268,20 @@ struct MassCancel {
   uint32_t instrument_id{};
   uint8_t side{};
   std::string_view cl_ord_id{};
+  uint8_t quotes_only{};
+  [[gnu::always_inline]] bool is_extended() const { return quotes_only != uint8_t{}; }
   bool operator==(const MassCancel&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const MassCancel& r) {
+  out.u8(r.quotes_only);
+}
+inline bool get_extension(In& in, MassCancel& r) {
+  if (!in.need(1, "MassCancel")) return false;
+  r.quotes_only = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const MassCancel& r) {
   out.u32(r.member_id);
@@ -252,6 +289,9 @@ struct MassCancel {
   out.u32(r.instrument_id);
   out.u8(r.side);
   out.str(r.cl_ord_id);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, MassCancel& r) {
   if (!in.need(13, "MassCancel")) return false;
@@ -261,6 +301,8 @@ inline bool get(In& in, MassCancel& r) {
   r.side = load<uint8_t>(in.at() + 12);
   in.skip(13);
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("MassCancel"));
   return true;
 }
 
@@ -275,8 +317,23 @@ struct OrderTerms {
   int64_t min_qty{};
   uint32_t stp_group{};
   std::string_view oco_cl_ord_id{};
+  u128 cash_qty{};
+  std::string_view parent_cl_ord_id{};
+  [[gnu::always_inline]] bool is_extended() const { return cash_qty != u128{} || !parent_cl_ord_id.empty(); }
   bool operator==(const OrderTerms&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const OrderTerms& r) {
+  out.u128(r.cash_qty);
+  out.str(r.parent_cl_ord_id);
+}
+inline bool get_extension(In& in, OrderTerms& r) {
+  if (!in.need(16, "OrderTerms")) return false;
+  r.cash_qty = load<u128>(in.at());
+  in.skip(16);
+  if (!in.str(r.parent_cl_ord_id, 36, true, "parent_cl_ord_id")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const OrderTerms& r) {
   out.i64(r.stop_price);
@@ -289,6 +346,9 @@ struct OrderTerms {
   out.i64(r.min_qty);
   out.u32(r.stp_group);
   out.str(r.oco_cl_ord_id);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, OrderTerms& r) {
   if (!in.need(54, "OrderTerms")) return false;
@@ -303,6 +363,8 @@ inline bool get(In& in, OrderTerms& r) {
   r.stp_group = load<uint32_t>(in.at() + 50);
   in.skip(54);
   if (!in.str(r.oco_cl_ord_id, 36, true, "oco_cl_ord_id")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("OrderTerms"));
   return true;
 }
 
@@ -330,8 +392,20 @@ struct ChangedTerms {
   int64_t peg_offset{};
   int64_t peg_limit{};
   int64_t display_qty{};
+  uint8_t price_scaled{};
+  [[gnu::always_inline]] bool is_extended() const { return price_scaled != uint8_t{}; }
   bool operator==(const ChangedTerms&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const ChangedTerms& r) {
+  out.u8(r.price_scaled);
+}
+inline bool get_extension(In& in, ChangedTerms& r) {
+  if (!in.need(1, "ChangedTerms")) return false;
+  r.price_scaled = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const ChangedTerms& r) {
   out.i64(r.stop_price);
@@ -340,6 +414,9 @@ struct ChangedTerms {
   out.i64(r.peg_offset);
   out.i64(r.peg_limit);
   out.i64(r.display_qty);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, ChangedTerms& r) {
   if (!in.need(41, "ChangedTerms")) return false;
@@ -350,6 +427,8 @@ inline bool get(In& in, ChangedTerms& r) {
   r.peg_limit = load<int64_t>(in.at() + 25);
   r.display_qty = load<int64_t>(in.at() + 33);
   in.skip(41);
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("ChangedTerms"));
   return true;
 }
 
@@ -472,6 +551,75 @@ inline bool get(In& in, RecordMembership& r) {
   return true;
 }
 
+struct OptionTerms {
+  uint32_t underlying_id{};
+  int64_t strike_price{};
+  uint8_t option_type{};
+  uint8_t style{};
+  bool operator==(const OptionTerms&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const OptionTerms& r) {
+  out.u32(r.underlying_id);
+  out.i64(r.strike_price);
+  out.u8(r.option_type);
+  out.u8(r.style);
+}
+inline bool get(In& in, OptionTerms& r) {
+  if (!in.need(14, "OptionTerms")) return false;
+  r.underlying_id = load<uint32_t>(in.at());
+  r.strike_price = load<int64_t>(in.at() + 4);
+  r.option_type = load<uint8_t>(in.at() + 12);
+  r.style = load<uint8_t>(in.at() + 13);
+  in.skip(14);
+  return true;
+}
+
+struct BondTerms {
+  int64_t face_value{};
+  uint32_t coupon_ppm{};
+  uint32_t coupons_per_year{};
+  uint8_t day_count{};
+  uint64_t issue_ts_ns{};
+  bool operator==(const BondTerms&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const BondTerms& r) {
+  out.i64(r.face_value);
+  out.u32(r.coupon_ppm);
+  out.u32(r.coupons_per_year);
+  out.u8(r.day_count);
+  out.u64(r.issue_ts_ns);
+}
+inline bool get(In& in, BondTerms& r) {
+  if (!in.need(25, "BondTerms")) return false;
+  r.face_value = load<int64_t>(in.at());
+  r.coupon_ppm = load<uint32_t>(in.at() + 8);
+  r.coupons_per_year = load<uint32_t>(in.at() + 12);
+  r.day_count = load<uint8_t>(in.at() + 16);
+  r.issue_ts_ns = load<uint64_t>(in.at() + 17);
+  in.skip(25);
+  return true;
+}
+
+struct TickBand {
+  int64_t from_price{};
+  int64_t tick_size{};
+  bool operator==(const TickBand&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const TickBand& r) {
+  out.i64(r.from_price);
+  out.i64(r.tick_size);
+}
+inline bool get(In& in, TickBand& r) {
+  if (!in.need(16, "TickBand")) return false;
+  r.from_price = load<int64_t>(in.at());
+  r.tick_size = load<int64_t>(in.at() + 8);
+  in.skip(16);
+  return true;
+}
+
 struct Instrument {
   uint32_t instrument_id{};
   std::string_view symbol{};
@@ -489,8 +637,63 @@ struct Instrument {
   int64_t contract_multiplier{};
   uint8_t stp_default{};
   uint8_t status{};
+  std::string_view base_asset{};
+  uint32_t haircut_bp{};
+  uint8_t price_decimals{9};
+  int64_t price_offset{};
+  u128 min_order_notional{};
+  uint8_t allocation{};
+  uint8_t short_sale_rule{};
+  std::string_view isin{};
+  uint64_t expiry_ts_ns{};
+  OptionTerms option{};
+  BondTerms bond{};
+  std::vector<TickBand> tick_table{};
+  uint64_t converted_at_trade_id{};
+  [[gnu::always_inline]] bool is_extended() const { return !base_asset.empty() || haircut_bp != uint32_t{} || price_decimals != uint8_t{9} || price_offset != int64_t{} || min_order_notional != u128{} || allocation != uint8_t{} || short_sale_rule != uint8_t{} || !isin.empty() || expiry_ts_ns != uint64_t{} || option != OptionTerms{} || bond != BondTerms{} || !tick_table.empty() || converted_at_trade_id != uint64_t{}; }
   bool operator==(const Instrument&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const Instrument& r) {
+  out.u32(r.haircut_bp);
+  out.u8(r.price_decimals);
+  out.i64(r.price_offset);
+  out.u128(r.min_order_notional);
+  out.u8(r.allocation);
+  out.u8(r.short_sale_rule);
+  out.u64(r.expiry_ts_ns);
+  out.u64(r.converted_at_trade_id);
+  put(out, r.option);
+  put(out, r.bond);
+  out.u16(static_cast<uint16_t>(r.tick_table.size()));
+  for (const auto& item : r.tick_table) put(out, item);
+  out.str(r.base_asset);
+  out.str(r.isin);
+}
+inline bool get_extension(In& in, Instrument& r) {
+  if (!in.need(47, "Instrument")) return false;
+  r.haircut_bp = load<uint32_t>(in.at());
+  r.price_decimals = load<uint8_t>(in.at() + 4);
+  r.price_offset = load<int64_t>(in.at() + 5);
+  r.min_order_notional = load<u128>(in.at() + 13);
+  r.allocation = load<uint8_t>(in.at() + 29);
+  r.short_sale_rule = load<uint8_t>(in.at() + 30);
+  r.expiry_ts_ns = load<uint64_t>(in.at() + 31);
+  r.converted_at_trade_id = load<uint64_t>(in.at() + 39);
+  in.skip(47);
+  if (!get(in, r.option)) return false;
+  if (!get(in, r.bond)) return false;
+  {
+    int count = in.count("TickBand");
+    if (count < 0) return false;
+    r.tick_table.resize(static_cast<size_t>(count));
+    for (auto& each : r.tick_table)
+      if (!get(in, each)) return false;
+  }
+  if (!in.str(r.base_asset, 32, true, "base_asset")) return false;
+  if (!in.str(r.isin, 32, true, "isin")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const Instrument& r) {
   out.u32(r.instrument_id);
@@ -509,6 +712,9 @@ struct Instrument {
   out.str(r.symbol);
   out.str(r.currency);
   out.str(r.mic);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, Instrument& r) {
   if (!in.need(76, "Instrument")) return false;
@@ -529,6 +735,8 @@ inline bool get(In& in, Instrument& r) {
   if (!in.str(r.symbol, 32, true, "symbol")) return false;
   if (!in.str(r.currency, 32, true, "currency")) return false;
   if (!in.str(r.mic, 32, true, "mic")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Instrument"));
   return true;
 }
 
@@ -580,19 +788,35 @@ struct CreateMember {
   std::string_view name{};
   std::string_view request_id{};
   std::string_view operator_{};
+  std::string_view lei{};
+  [[gnu::always_inline]] bool is_extended() const { return !lei.empty(); }
   bool operator==(const CreateMember&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const CreateMember& r) {
+  out.str(r.lei);
+}
+inline bool get_extension(In& in, CreateMember& r) {
+  if (!in.need(0, "CreateMember")) return false;
+  if (!in.str(r.lei, 32, true, "lei")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const CreateMember& r) {
   out.str(r.name);
   out.str(r.request_id);
   out.str(r.operator_);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, CreateMember& r) {
   if (!in.need(0, "CreateMember")) return false;
   if (!in.str(r.name, 32, true, "name")) return false;
   if (!in.str(r.request_id, 36, true, "request_id")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("CreateMember"));
   return true;
 }
 
@@ -601,14 +825,28 @@ struct UpdateMember {
   uint8_t standing{};
   std::string_view request_id{};
   std::string_view operator_{};
+  std::string_view lei{};
+  [[gnu::always_inline]] bool is_extended() const { return !lei.empty(); }
   bool operator==(const UpdateMember&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const UpdateMember& r) {
+  out.str(r.lei);
+}
+inline bool get_extension(In& in, UpdateMember& r) {
+  if (!in.need(0, "UpdateMember")) return false;
+  if (!in.str(r.lei, 32, true, "lei")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const UpdateMember& r) {
   out.u32(r.member_id);
   out.u8(r.standing);
   out.str(r.request_id);
   out.str(r.operator_);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, UpdateMember& r) {
   if (!in.need(5, "UpdateMember")) return false;
@@ -617,6 +855,8 @@ inline bool get(In& in, UpdateMember& r) {
   in.skip(5);
   if (!in.str(r.request_id, 36, true, "request_id")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("UpdateMember"));
   return true;
 }
 
@@ -1840,8 +2080,26 @@ struct Trade {
   uint8_t aggressor{};
   OrderState buy{};
   OrderState sell{};
+  Int256 buy_fee{};
+  Int256 sell_fee{};
+  std::string_view currency{};
+  [[gnu::always_inline]] bool is_extended() const { return buy_fee || sell_fee || !currency.empty(); }
   bool operator==(const Trade&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const Trade& r) {
+  out.i256(r.buy_fee);
+  out.i256(r.sell_fee);
+  out.str(r.currency);
+}
+inline bool get_extension(In& in, Trade& r) {
+  if (!in.need(64, "Trade")) return false;
+  r.buy_fee = load<Int256>(in.at());
+  r.sell_fee = load<Int256>(in.at() + 32);
+  in.skip(64);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const Trade& r) {
   out.u64(r.trade_id);
@@ -1851,6 +2109,9 @@ struct Trade {
   out.u8(r.aggressor);
   put(out, r.buy);
   put(out, r.sell);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, Trade& r) {
   if (!in.need(29, "Trade")) return false;
@@ -1862,6 +2123,8 @@ inline bool get(In& in, Trade& r) {
   in.skip(29);
   if (!get(in, r.buy)) return false;
   if (!get(in, r.sell)) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Trade"));
   return true;
 }
 
@@ -2255,13 +2518,27 @@ struct Member {
   uint32_t member_id{};
   std::string_view name{};
   uint8_t standing{};
+  std::string_view lei{};
+  [[gnu::always_inline]] bool is_extended() const { return !lei.empty(); }
   bool operator==(const Member&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const Member& r) {
+  out.str(r.lei);
+}
+inline bool get_extension(In& in, Member& r) {
+  if (!in.need(0, "Member")) return false;
+  if (!in.str(r.lei, 32, true, "lei")) return false;
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const Member& r) {
   out.u32(r.member_id);
   out.u8(r.standing);
   out.str(r.name);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, Member& r) {
   if (!in.need(5, "Member")) return false;
@@ -2269,6 +2546,8 @@ inline bool get(In& in, Member& r) {
   r.standing = load<uint8_t>(in.at() + 4);
   in.skip(5);
   if (!in.str(r.name, 32, true, "name")) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Member"));
   return true;
 }
 
@@ -4380,18 +4659,21 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       return true;
     }
     case 4: {
+      in.extended = rules_version >= kRules9;
       MassCancel command;
       if (!get(in, command) || !in.at_end("MassCancel")) return false;
       visit(command);
       return true;
     }
     case 5: {
+      in.extended = rules_version >= kRules9;
       NewOrderWithTerms command;
       if (!get(in, command) || !in.at_end("NewOrderWithTerms")) return false;
       visit(command);
       return true;
     }
     case 6: {
+      in.extended = rules_version >= kRules9;
       ReplaceOrderWithTerms command;
       if (!get(in, command) || !in.at_end("ReplaceOrderWithTerms")) return false;
       visit(command);
@@ -4422,24 +4704,28 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       return true;
     }
     case 20: {
+      in.extended = rules_version >= kRules9;
       CreateInstrument command;
       if (!get(in, command) || !in.at_end("CreateInstrument")) return false;
       visit(command);
       return true;
     }
     case 21: {
+      in.extended = rules_version >= kRules9;
       UpdateInstrument command;
       if (!get(in, command) || !in.at_end("UpdateInstrument")) return false;
       visit(command);
       return true;
     }
     case 22: {
+      in.extended = rules_version >= kRules9;
       CreateMember command;
       if (!get(in, command) || !in.at_end("CreateMember")) return false;
       visit(command);
       return true;
     }
     case 23: {
+      in.extended = rules_version >= kRules9;
       UpdateMember command;
       if (!get(in, command) || !in.at_end("UpdateMember")) return false;
       visit(command);

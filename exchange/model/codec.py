@@ -50,7 +50,7 @@ from exchange.model.enums import is_number_of
 from exchange.model.event import Event
 from exchange.model.layout import CodecError
 from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS, RECORD_VERSION
-from exchange.model.rules_version import NEWEST_RULES, rules_needed
+from exchange.model.rules_version import NEWEST_RULES, RULES_9, rules_needed
 
 ENTRY_FORMAT = 1
 BATCH_FORMAT = 1
@@ -71,6 +71,9 @@ _RECORD_HEAD = struct.Struct("<HBBI")
 ENTRY_HEAD_SIZE = _ENTRY_HEAD.size
 BATCH_HEAD_SIZE = _BATCH_HEAD.size
 RECORD_HEAD_SIZE = _RECORD_HEAD.size
+_EXTENSIBLE = frozenset(
+    kind for kind, row in COMMANDS.items() if any(part.extension for part in (row, *row.nested))
+)
 
 
 class BatchStatus(IntEnum):
@@ -148,7 +151,7 @@ def decode_command(record: CommandRecord, rules_version: int = NEWEST_RULES) -> 
     layout = COMMANDS.get(record.kind) if rules_needed(record.kind) <= rules_version else None
     if layout is None or record.version != RECORD_VERSION:
         raise CodecError(f"unknown command kind {record.kind} version {record.version}")
-    command: Command = layout.decode(record.content)
+    command: Command = layout.decode(record.content, extended=rules_version >= RULES_9)
     return command
 
 
@@ -188,6 +191,18 @@ def command_records(entry: bytes) -> list[CommandRecord]:
 def command_kinds(body: bytes) -> set[int]:
     """The kinds of the command records that `body` is made of; CodecError if it is not."""
     return {kind for kind, *_ in _split(body, 0)}
+
+
+def extended_kinds(body: bytes) -> set[int]:
+    """The kinds of the command records in `body` that use fields added by rules version 9."""
+    found = set()
+    for kind, _, _, start, end in _split(body, 0):
+        if kind in _EXTENSIBLE:
+            try:
+                COMMANDS[kind].decode(body, start, end, extended=False)
+            except CodecError:
+                found.add(kind)
+    return found
 
 
 def encode_event(event: Event, command_no: int) -> bytes:

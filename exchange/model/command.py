@@ -17,7 +17,7 @@ import msgspec
 from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
 from exchange.model.corporate_action import SplitInstrument
 from exchange.model.dark import SetDarkRules
-from exchange.model.instrument import ALL_FIELDS, Instrument
+from exchange.model.instrument import BASIC_FIELDS, Instrument
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.risk_command import RiskCommand
 from exchange.model.rules_version import ActivateRules
@@ -165,6 +165,7 @@ class MassCancel(msgspec.Struct, frozen=True, gc=False):
     instrument_id: int
     side: int
     cl_ord_id: str
+    quotes_only: int = 0
 
 
 UNKNOWN_ID = 0xFFFF_FFFF
@@ -198,14 +199,14 @@ class UpdateInstrument(msgspec.Struct, frozen=True, gc=False):
     """Changes the fields of the instrument that `mask` names (`instrument.mask_of`).
 
     `instrument.instrument_id` says which; the other fields are as they are when the command is
-    applied, so that two operators who change different fields do not undo each other. Tick, lot
-    and qty_decimals change only while it has no open orders; the symbol never; RETIRED is final.
+    applied, so that two operators who change different fields do not undo each other.
+    RULEBOOK R1 says what can change while there are orders or positions.
     """
 
     instrument: Instrument
     request_id: str
     operator: str
-    mask: int = ALL_FIELDS
+    mask: int = BASIC_FIELDS
 
 
 class CreateMember(msgspec.Struct, frozen=True, gc=False):
@@ -214,6 +215,7 @@ class CreateMember(msgspec.Struct, frozen=True, gc=False):
     name: str
     request_id: str
     operator: str
+    lei: str = ""
 
 
 class UpdateMember(msgspec.Struct, frozen=True, gc=False):
@@ -223,6 +225,7 @@ class UpdateMember(msgspec.Struct, frozen=True, gc=False):
     standing: int
     request_id: str
     operator: str
+    lei: str = ""
 
 
 class CreateAccount(msgspec.Struct, frozen=True, gc=False):

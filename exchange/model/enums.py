@@ -122,6 +122,13 @@ class OrderFlag(IntFlag):
     REDUCE_ONLY = 8
     POST_ONLY_REPRICE = 16
     DARK_BOOK = 32
+    SHORT_SELL = 64
+    SHORT_EXEMPT = 128
+    AGENCY = 256
+    PRINCIPAL = 512
+    RISKLESS_PRINCIPAL = 1024
+    QUOTE = 2048
+    PRICE_SCALED = 4096
 
 
 class BookKind(IntEnum):
@@ -253,3 +260,47 @@ class CancelReason(IntEnum):
 
     DARK_BOOK_CLOSED = 30
     CORPORATE_ACTION = 31
+    INSTRUMENT_EXPIRED = 40
+    TICK_SIZE_CHANGED = 41
+    BRACKET = 42
+    QUOTE_REPLACED = 43
+    QUOTE_PROTECTION = 44
+
+
+class Allocation(IntEnum):
+    """How the orders at one price share an incoming order (R4.10); 0 = PRICE_TIME."""
+
+    PRICE_TIME = 1
+    PRO_RATA = 2
+
+
+class ShortSaleRule(IntEnum):
+    """Which mark a sale beyond the account's position needs (R3.9); 0 = UNRESTRICTED."""
+
+    UNRESTRICTED = 1
+    MARKED = 2
+    EXEMPT_ONLY = 3
+
+
+class OptionType(IntEnum):
+    """FIX 201."""
+
+    CALL = 1
+    PUT = 2
+
+
+class ExerciseStyle(IntEnum):
+    """FIX 1194."""
+
+    EUROPEAN = 1
+    AMERICAN = 2
+
+
+class DayCount(IntEnum):
+    """How a bond accrues interest. ACT_ACT is the ICMA rule, THIRTY_360 the bond basis."""
+
+    ACT_ACT = 1
+    ACT_360 = 2
+    ACT_365 = 3
+    THIRTY_360 = 4
+    THIRTY_E_360 = 5

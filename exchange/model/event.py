@@ -122,6 +122,7 @@ class Trade(msgspec.Struct, frozen=True, gc=False):
     """One execution: at the resting order's price (R4.2), or at the uncross price (R6.3).
 
     `aggressor` is the incoming side; 0 in an auction, and where two dark orders already rested.
+    From rules version 9 on it repeats the fees of its `TradeFees`, for execution reports.
     """
 
     trade_id: int
@@ -131,6 +132,9 @@ class Trade(msgspec.Struct, frozen=True, gc=False):
     aggressor: int
     buy: OrderState
     sell: OrderState
+    buy_fee: int = 0
+    sell_fee: int = 0
+    currency: str = ""
 
 
 class Canceled(msgspec.Struct, frozen=True, gc=False):

@@ -16,6 +16,11 @@ nested records, the lists of nested records, the strings.
 | blob      | 2 + n  | length, then n <= 16,384 bytes; ordered among the strings        |
 | list      | 2 + n  | number of nested records, then each; a tuple in the class        |
 
+Fields after a `|` in a table are its *extension*, added by rules version 9. While all of them have
+their defaults they take no bytes, so older records decode unchanged. Otherwise the record is
+followed by the byte 0xFF and the extension. An extended record may therefore be followed only by
+a string, whose length is never 0xFF, or by nothing.
+
 Decoding is strict: what does not decode to the last byte is a `CodecError`, never a guess.
 """
 
@@ -39,6 +44,7 @@ FIXED_CODES = {
     "i256": "32s",
 }
 WIDE_CODES = {"u128": (16, False), "i256": (32, True)}
+EXTENSION_MARK = b"\xff"
 LIST_MAX = 3_000
 """Records of a list; with the widest of them a log record still fits its 16-bit length."""
 
@@ -62,8 +68,16 @@ class Layout(Generic[R]):
     """
 
     def __init__(self, record: type[R], fields: str, *nested: Layout[Any]) -> None:
+        fields, _, added = fields.partition("|")
         pairs = [(item.split()[0], item.split()[1]) for item in fields.split(",")]
         declared = [field.name for field in msgspec.structs.fields(record)]
+        self.extension: Layout[Any] | None = None
+        if added:
+            own = sum(kind in {"record", "list"} for _, kind in pairs)
+            extra = msgspec.defstruct(record.__name__, declared[len(pairs) :])
+            self.extension = Layout(extra, added, *nested[own:])
+            declared, nested = declared[: len(pairs)], nested[:own]
+        self.defaults = tuple(f.default for f in msgspec.structs.fields(record)[len(pairs) :])
         if [name for name, _ in pairs] != declared:
             raise TypeError(f"layout of {record.__name__} does not list its fields: {declared}")
         fixed = [i for i, (_, kind) in enumerate(pairs) if kind in FIXED_CODES]
@@ -101,6 +115,7 @@ class Layout(Generic[R]):
             CodecError: a number does not fit its field or a string is too long.
         """
         values = msgspec.structs.astuple(value)
+        added = values[len(self.pairs) :]
         if self._class_order is not None:
             values = tuple(values[i] for i in self._class_order)
         fixed: list[Any] | tuple[Any, ...] = values[: self._fixed_count]
@@ -122,21 +137,27 @@ class Layout(Generic[R]):
         for name, kind in self._strings:
             parts.append(_encode_string(values[at], kind, name))
             at += 1
+        if self.extension is not None and added != self.defaults:
+            parts += (EXTENSION_MARK, self.extension.encode(self.extension.record(*added)))
         return b"".join(parts)
 
-    def decode(self, data: bytes, start: int = 0, end: int | None = None) -> R:
-        """The record that fills `data[start:end]` exactly.
+    def decode(
+        self, data: bytes, start: int = 0, end: int | None = None, *, extended: bool = True
+    ) -> R:
+        """The record that fills `data[start:end]` exactly; `extended` permits extensions.
 
         Raises:
             CodecError: too short, too long, or a string that is not what its type says.
         """
         stop = len(data) if end is None else end
-        value, at = self.decode_at(data, start, stop)
+        value, at = self.decode_at(data, start, stop, extended=extended)
         if at != stop:
             raise CodecError(f"{self.record.__name__}: {stop - at} bytes left over")
         return value
 
-    def decode_at(self, data: bytes, start: int, stop: int) -> tuple[R, int]:
+    def decode_at(
+        self, data: bytes, start: int, stop: int, *, extended: bool = True
+    ) -> tuple[R, int]:
         """The record that begins at `start` and ends before `stop`, and where it ends."""
         at = start + self._struct.size
         if at > stop:
@@ -145,7 +166,7 @@ class Layout(Generic[R]):
         for i, _, signed in self._wide:
             values[i] = int.from_bytes(values[i], "little", signed=signed)
         for layout in self._records:
-            nested, at = layout.decode_at(data, at, stop)
+            nested, at = layout.decode_at(data, at, stop, extended=extended)
             values.append(nested)
         for layout in self._lists:
             several, at = _decode_list(data, at, stop, layout)
@@ -158,6 +179,12 @@ class Layout(Generic[R]):
             values = list(in_bytes)
             for position, item in zip(self._class_order, in_bytes, strict=True):
                 values[position] = item
+        if self.extension is not None and extended and at < stop and data[at] == EXTENSION_MARK[0]:
+            extra, at = self.extension.decode_at(data, at + 1, stop)
+            added = msgspec.structs.astuple(extra)
+            if added == self.defaults:
+                raise CodecError(f"{self.record.__name__}: an empty extension")
+            values += added
         return self.record(*values), at
 
 

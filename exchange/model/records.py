@@ -17,7 +17,7 @@ from exchange.model import dark as d
 from exchange.model import event as e
 from exchange.model.command import CommandKind as C
 from exchange.model.event import EventKind as E
-from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.instrument import Account, BondTerms, Instrument, Member, OptionTerms, TickBand
 from exchange.model.layout import Layout
 from exchange.model.order_record import ORDER_STATE as ORDER_STATE  # noqa: PLC0414 - a table here
 from exchange.model.record_store import DeleteRecord, PutRecord, RecordChanged, StoredRecord
@@ -41,9 +41,17 @@ INSTRUMENT = Layout(
     "instrument_id u32, symbol name, asset_class u8, currency name, mic name, tick_size i64,"
     "lot_size i64, qty_decimals u8, min_order_qty i64, max_order_qty i64,"
     "max_order_notional u128, reference_price i64, static_band_bp u32, contract_multiplier i64,"
-    "stp_default u8, status u8",
+    "stp_default u8, status u8 | base_asset name, haircut_bp u32, price_decimals u8,"
+    "price_offset i64, min_order_notional u128, allocation u8, short_sale_rule u8, isin name,"
+    "expiry_ts_ns u64, option record, bond record, tick_table list, converted_at_trade_id u64",
+    Layout(OptionTerms, "underlying_id u32, strike_price i64, option_type u8, style u8"),
+    Layout(
+        BondTerms,
+        "face_value i64, coupon_ppm u32, coupons_per_year u32, day_count u8, issue_ts_ns u64",
+    ),
+    Layout(TickBand, "from_price i64, tick_size i64"),
 )
-MEMBER = Layout(Member, "member_id u32, name name, standing u8")
+MEMBER = Layout(Member, "member_id u32, name name, standing u8 | lei name")
 ACCOUNT = Layout(Account, "account_id u32, member_id u32, name name, standing u8")
 TRADING_RULES = Layout(
     TradingRules,
@@ -61,11 +69,13 @@ DARK_RULES = Layout(
 ORDER_TERMS = Layout(
     OrderTerms,
     "stop_price i64, trail i64, trail_unit u8, peg u8, peg_offset i64, peg_limit i64,"
-    "display_qty i64, min_qty i64, stp_group u32, oco_cl_ord_id id",
+    "display_qty i64, min_qty i64, stp_group u32, oco_cl_ord_id id"
+    "| cash_qty u128, parent_cl_ord_id id",
 )
 CHANGED_TERMS = Layout(
     ChangedTerms,
-    "stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64,display_qty i64",
+    "stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64,"
+    "display_qty i64 | price_scaled u8",
 )
 
 _WRITE = "namespace name, key text, value blob, request_id id, operator name"
@@ -98,7 +108,8 @@ COMMANDS: dict[int, Layout[Any]] = {
         "member_id u32, order_id u64, order_qty i64, price i64, cl_ord_id id, orig_cl_ord_id id",
     ),
     C.MASS_CANCEL: Layout(
-        c.MassCancel, "member_id u32, account_id u32, instrument_id u32, side u8, cl_ord_id id"
+        c.MassCancel,
+        "member_id u32, account_id u32, instrument_id u32, side u8, cl_ord_id id | quotes_only u8",
     ),
     C.SESSION_OPENED: Layout(
         c.SessionOpened, "member_id u32, cancel_on_disconnect u8, request_id id"
@@ -113,9 +124,9 @@ COMMANDS: dict[int, Layout[Any]] = {
     C.SPLIT_INSTRUMENT: Layout(
         ca.SplitInstrument, f"instrument_id u32, num u32, den u32, {_PER_CLASS}"
     ),
-    C.CREATE_MEMBER: Layout(c.CreateMember, "name name, request_id id, operator name"),
+    C.CREATE_MEMBER: Layout(c.CreateMember, "name name, request_id id, operator name | lei name"),
     C.UPDATE_MEMBER: Layout(
-        c.UpdateMember, "member_id u32, standing u8, request_id id, operator name"
+        c.UpdateMember, "member_id u32, standing u8, request_id id, operator name | lei name"
     ),
     C.CREATE_ACCOUNT: Layout(
         c.CreateAccount, "member_id u32, name name, request_id id, operator name"
@@ -178,11 +189,13 @@ _CLOSING_QTY_BYTES = 8
 class _RulesChanged(Layout[ae.TradingRulesChanged]):
     """Events of before engine version 6 stay in the index; they end before `min_closing_qty`."""
 
-    def decode(self, data: bytes, start: int = 0, end: int | None = None) -> ae.TradingRulesChanged:
+    def decode(
+        self, data: bytes, start: int = 0, end: int | None = None, *, extended: bool = True
+    ) -> ae.TradingRulesChanged:
         content = data[start:end]
         if len(content) == TRADING_RULES.fixed_size - _CLOSING_QTY_BYTES:
             content += bytes(_CLOSING_QTY_BYTES)
-        return super().decode(content)
+        return super().decode(content, extended=extended)
 
 
 EVENTS: dict[int, Layout[Any]] = {
@@ -190,7 +203,8 @@ EVENTS: dict[int, Layout[Any]] = {
     E.REJECTED: Layout(e.Rejected, "reason u16, order record", ORDER_STATE),
     E.TRADE: Layout(
         e.Trade,
-        "trade_id u64, instrument_id u32, price i64, qty i64, aggressor u8, buy record,sell record",
+        "trade_id u64, instrument_id u32, price i64, qty i64, aggressor u8, buy record,"
+        "sell record | buy_fee i256, sell_fee i256, currency name",
         ORDER_STATE,
         ORDER_STATE,
     ),

@@ -20,6 +20,8 @@ class OrderTerms(msgspec.Struct, frozen=True, gc=False):
         min_qty: an IOC order executes at least this much, or nothing (R3.3), base units.
         stp_group: narrows self-trade prevention to the member's orders of the same group (R5).
         oco_cl_ord_id: the member's live order that this one is linked to (R3.3).
+        cash_qty: a market order trades as many lots as these cash units pay for (R3.6).
+        parent_cl_ord_id: the entry of the bracket that this order is an exit of (R3.7).
     """
 
     stop_price: int = 0
@@ -32,6 +34,8 @@ class OrderTerms(msgspec.Struct, frozen=True, gc=False):
     min_qty: int = 0
     stp_group: int = 0
     oco_cl_ord_id: str = ""
+    cash_qty: int = 0
+    parent_cl_ord_id: str = ""
 
 
 NO_TERMS = OrderTerms()
@@ -49,6 +53,7 @@ class ChangedTerms(msgspec.Struct, frozen=True, gc=False):
     peg_offset: int = 0
     peg_limit: int = 0
     display_qty: int = 0
+    price_scaled: int = 0
 
 
 NOTHING_CHANGED = ChangedTerms()

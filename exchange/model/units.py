@@ -38,6 +38,10 @@ PRICE_MAX = 9_000_000_000 * PRICE_SCALE
 QTY_MAX = 1 << 40
 """Largest order quantity; 2**23 such orders in one level still sum below 2**63."""
 
+LARGE_QTY_MAX = 10**18
+"""Largest `max_order_qty` from rules version 9 on; orders above `QTY_MAX` pass extra checks."""
+
+CASH_DECIMALS = 18
 QTY_DECIMALS_MAX = 9
 
 CASH_SCALE = 1_000_000_000_000_000_000
@@ -60,7 +64,7 @@ CL_ORD_ID_MAX = 36
 NAME_MAX = 32
 """Characters in a member, account or operator name."""
 
-SYMBOL_MAX = 16
+SYMBOL_MAX = 32
 
 TEXT_MAX = 200
 """UTF-8 bytes in a free text (the reason an operator gives)."""
@@ -71,6 +75,6 @@ def notional(price: int, qty: int, multiplier: int) -> int:
     return price * qty * multiplier
 
 
-def cash_scale(qty_decimals: int, multiplier: int) -> int:
-    """Cash units per price unit and base unit; exact, because qty_decimals <= 9."""
-    return int(multiplier * 10 ** (QTY_DECIMALS_MAX - qty_decimals))
+def cash_scale(qty_decimals: int, multiplier: int, price_decimals: int = PRICE_DECIMALS) -> int:
+    """Cash units per price unit and base unit; exact, as the decimals add up to at most 18."""
+    return int(multiplier * 10 ** (CASH_DECIMALS - price_decimals - qty_decimals))

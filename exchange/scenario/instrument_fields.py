@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from exchange.model.enums import AssetClass, InstrumentStatus, StpMode
-from exchange.model.instrument import ALL_FIELDS, Instrument, mask_of
+from exchange.model.instrument import BASIC_FIELDS, Instrument, mask_of
 from exchange.model.units import PRICE_DECIMALS, QTY_DECIMALS_MAX, QTY_MAX
 from exchange.scenario.decimals import decimals_of, to_integer
 from exchange.scenario.faults import NotSupportedFault, StatementFault
@@ -70,7 +70,7 @@ def changed_instrument(instrument: Instrument, keys: Mapping[str, str]) -> Instr
 
 def changed_mask(keys: Mapping[str, str]) -> int:
     """The mask of the named fields; of all where none is named."""
-    return mask_of(_given(keys)) or ALL_FIELDS
+    return mask_of(_given(keys)) or BASIC_FIELDS
 
 
 def number_of(kind: type[IntEnum], text: str, what: str) -> int:

@@ -12,18 +12,20 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Member(_message.Message):
-    __slots__ = ("member_id", "name", "standing", "accounts", "account_count")
+    __slots__ = ("member_id", "name", "standing", "accounts", "account_count", "lei")
     MEMBER_ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     STANDING_FIELD_NUMBER: _ClassVar[int]
     ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    LEI_FIELD_NUMBER: _ClassVar[int]
     member_id: int
     name: str
     standing: _common_pb2.Standing
     accounts: _containers.RepeatedCompositeFieldContainer[Account]
     account_count: int
-    def __init__(self, member_id: _Optional[int] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., accounts: _Optional[_Iterable[_Union[Account, _Mapping]]] = ..., account_count: _Optional[int] = ...) -> None: ...
+    lei: str
+    def __init__(self, member_id: _Optional[int] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., accounts: _Optional[_Iterable[_Union[Account, _Mapping]]] = ..., account_count: _Optional[int] = ..., lei: _Optional[str] = ...) -> None: ...
 
 class Account(_message.Message):
     __slots__ = ("account_id", "member", "name", "standing")
@@ -110,14 +112,16 @@ class SplitInstrumentResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., instrument: _Optional[_Union[_common_pb2.Instrument, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., canceled_count: _Optional[int] = ...) -> None: ...
 
 class UpdateInstrumentRequest(_message.Message):
-    __slots__ = ("request_id", "instrument", "update_mask")
+    __slots__ = ("request_id", "instrument", "update_mask", "new_symbol")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     INSTRUMENT_FIELD_NUMBER: _ClassVar[int]
     UPDATE_MASK_FIELD_NUMBER: _ClassVar[int]
+    NEW_SYMBOL_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     instrument: _common_pb2.Instrument
     update_mask: _field_mask_pb2.FieldMask
-    def __init__(self, request_id: _Optional[str] = ..., instrument: _Optional[_Union[_common_pb2.Instrument, _Mapping]] = ..., update_mask: _Optional[_Union[_field_mask_pb2.FieldMask, _Mapping]] = ...) -> None: ...
+    new_symbol: str
+    def __init__(self, request_id: _Optional[str] = ..., instrument: _Optional[_Union[_common_pb2.Instrument, _Mapping]] = ..., update_mask: _Optional[_Union[_field_mask_pb2.FieldMask, _Mapping]] = ..., new_symbol: _Optional[str] = ...) -> None: ...
 
 class UpdateInstrumentResponse(_message.Message):
     __slots__ = ("header", "instrument", "poss_dup")
@@ -130,12 +134,14 @@ class UpdateInstrumentResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., instrument: _Optional[_Union[_common_pb2.Instrument, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class CreateMemberRequest(_message.Message):
-    __slots__ = ("request_id", "name")
+    __slots__ = ("request_id", "name", "lei")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    LEI_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     name: str
-    def __init__(self, request_id: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+    lei: str
+    def __init__(self, request_id: _Optional[str] = ..., name: _Optional[str] = ..., lei: _Optional[str] = ...) -> None: ...
 
 class CreateMemberResponse(_message.Message):
     __slots__ = ("header", "member", "poss_dup")
@@ -148,14 +154,16 @@ class CreateMemberResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., member: _Optional[_Union[Member, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class UpdateMemberRequest(_message.Message):
-    __slots__ = ("request_id", "member", "standing")
+    __slots__ = ("request_id", "member", "standing", "lei")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     STANDING_FIELD_NUMBER: _ClassVar[int]
+    LEI_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     member: str
     standing: _common_pb2.Standing
-    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ...) -> None: ...
+    lei: str
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., lei: _Optional[str] = ...) -> None: ...
 
 class UpdateMemberResponse(_message.Message):
     __slots__ = ("header", "member", "poss_dup")

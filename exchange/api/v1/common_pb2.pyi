@@ -1,10 +1,11 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Mapping as _Mapping
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
@@ -84,6 +85,13 @@ class OrderFlag(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ORDER_FLAG_REDUCE_ONLY: _ClassVar[OrderFlag]
     ORDER_FLAG_POST_ONLY_REPRICE: _ClassVar[OrderFlag]
     ORDER_FLAG_DARK_BOOK: _ClassVar[OrderFlag]
+    ORDER_FLAG_SHORT_SELL: _ClassVar[OrderFlag]
+    ORDER_FLAG_SHORT_EXEMPT: _ClassVar[OrderFlag]
+    ORDER_FLAG_AGENCY: _ClassVar[OrderFlag]
+    ORDER_FLAG_PRINCIPAL: _ClassVar[OrderFlag]
+    ORDER_FLAG_RISKLESS_PRINCIPAL: _ClassVar[OrderFlag]
+    ORDER_FLAG_QUOTE: _ClassVar[OrderFlag]
+    ORDER_FLAG_PRICE_SCALED: _ClassVar[OrderFlag]
 
 class BookKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -175,6 +183,11 @@ class CancelReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CANCEL_REASON_EMERGENCY_CLOSE: _ClassVar[CancelReason]
     CANCEL_REASON_DARK_BOOK_CLOSED: _ClassVar[CancelReason]
     CANCEL_REASON_CORPORATE_ACTION: _ClassVar[CancelReason]
+    CANCEL_REASON_INSTRUMENT_EXPIRED: _ClassVar[CancelReason]
+    CANCEL_REASON_TICK_SIZE_CHANGED: _ClassVar[CancelReason]
+    CANCEL_REASON_BRACKET: _ClassVar[CancelReason]
+    CANCEL_REASON_QUOTE_REPLACED: _ClassVar[CancelReason]
+    CANCEL_REASON_QUOTE_PROTECTION: _ClassVar[CancelReason]
 
 class BreakerScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -309,6 +322,40 @@ class Liquidity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     LIQUIDITY_UNSPECIFIED: _ClassVar[Liquidity]
     LIQUIDITY_MAKER: _ClassVar[Liquidity]
     LIQUIDITY_TAKER: _ClassVar[Liquidity]
+
+class Allocation(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ALLOCATION_UNSPECIFIED: _ClassVar[Allocation]
+    ALLOCATION_PRICE_TIME: _ClassVar[Allocation]
+    ALLOCATION_PRO_RATA: _ClassVar[Allocation]
+
+class ShortSaleRule(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    SHORT_SALE_RULE_UNSPECIFIED: _ClassVar[ShortSaleRule]
+    SHORT_SALE_RULE_UNRESTRICTED: _ClassVar[ShortSaleRule]
+    SHORT_SALE_RULE_MARKED: _ClassVar[ShortSaleRule]
+    SHORT_SALE_RULE_EXEMPT_ONLY: _ClassVar[ShortSaleRule]
+
+class OptionType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    OPTION_TYPE_UNSPECIFIED: _ClassVar[OptionType]
+    OPTION_TYPE_CALL: _ClassVar[OptionType]
+    OPTION_TYPE_PUT: _ClassVar[OptionType]
+
+class ExerciseStyle(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    EXERCISE_STYLE_UNSPECIFIED: _ClassVar[ExerciseStyle]
+    EXERCISE_STYLE_EUROPEAN: _ClassVar[ExerciseStyle]
+    EXERCISE_STYLE_AMERICAN: _ClassVar[ExerciseStyle]
+
+class DayCount(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    DAY_COUNT_UNSPECIFIED: _ClassVar[DayCount]
+    DAY_COUNT_ACT_ACT: _ClassVar[DayCount]
+    DAY_COUNT_ACT_360: _ClassVar[DayCount]
+    DAY_COUNT_ACT_365: _ClassVar[DayCount]
+    DAY_COUNT_THIRTY_360: _ClassVar[DayCount]
+    DAY_COUNT_THIRTY_E_360: _ClassVar[DayCount]
 SIDE_UNSPECIFIED: Side
 SIDE_BUY: Side
 SIDE_SELL: Side
@@ -364,6 +411,13 @@ ORDER_FLAG_ALL_OR_NONE: OrderFlag
 ORDER_FLAG_REDUCE_ONLY: OrderFlag
 ORDER_FLAG_POST_ONLY_REPRICE: OrderFlag
 ORDER_FLAG_DARK_BOOK: OrderFlag
+ORDER_FLAG_SHORT_SELL: OrderFlag
+ORDER_FLAG_SHORT_EXEMPT: OrderFlag
+ORDER_FLAG_AGENCY: OrderFlag
+ORDER_FLAG_PRINCIPAL: OrderFlag
+ORDER_FLAG_RISKLESS_PRINCIPAL: OrderFlag
+ORDER_FLAG_QUOTE: OrderFlag
+ORDER_FLAG_PRICE_SCALED: OrderFlag
 BOOK_KIND_UNSPECIFIED: BookKind
 BOOK_KIND_LIT: BookKind
 BOOK_KIND_DARK: BookKind
@@ -428,6 +482,11 @@ CANCEL_REASON_FORCED_LIQUIDATION: CancelReason
 CANCEL_REASON_EMERGENCY_CLOSE: CancelReason
 CANCEL_REASON_DARK_BOOK_CLOSED: CancelReason
 CANCEL_REASON_CORPORATE_ACTION: CancelReason
+CANCEL_REASON_INSTRUMENT_EXPIRED: CancelReason
+CANCEL_REASON_TICK_SIZE_CHANGED: CancelReason
+CANCEL_REASON_BRACKET: CancelReason
+CANCEL_REASON_QUOTE_REPLACED: CancelReason
+CANCEL_REASON_QUOTE_PROTECTION: CancelReason
 BREAKER_SCOPE_UNSPECIFIED: BreakerScope
 BREAKER_SCOPE_NONE: BreakerScope
 BREAKER_SCOPE_INSTRUMENT: BreakerScope
@@ -547,6 +606,25 @@ REJECT_REASON_TRANSFER_UNBALANCED: RejectReason
 LIQUIDITY_UNSPECIFIED: Liquidity
 LIQUIDITY_MAKER: Liquidity
 LIQUIDITY_TAKER: Liquidity
+ALLOCATION_UNSPECIFIED: Allocation
+ALLOCATION_PRICE_TIME: Allocation
+ALLOCATION_PRO_RATA: Allocation
+SHORT_SALE_RULE_UNSPECIFIED: ShortSaleRule
+SHORT_SALE_RULE_UNRESTRICTED: ShortSaleRule
+SHORT_SALE_RULE_MARKED: ShortSaleRule
+SHORT_SALE_RULE_EXEMPT_ONLY: ShortSaleRule
+OPTION_TYPE_UNSPECIFIED: OptionType
+OPTION_TYPE_CALL: OptionType
+OPTION_TYPE_PUT: OptionType
+EXERCISE_STYLE_UNSPECIFIED: ExerciseStyle
+EXERCISE_STYLE_EUROPEAN: ExerciseStyle
+EXERCISE_STYLE_AMERICAN: ExerciseStyle
+DAY_COUNT_UNSPECIFIED: DayCount
+DAY_COUNT_ACT_ACT: DayCount
+DAY_COUNT_ACT_360: DayCount
+DAY_COUNT_ACT_365: DayCount
+DAY_COUNT_THIRTY_360: DayCount
+DAY_COUNT_THIRTY_E_360: DayCount
 
 class ResponseHeader(_message.Message):
     __slots__ = ("cluster_id", "node", "log_index", "epoch", "age_ms")
@@ -562,8 +640,42 @@ class ResponseHeader(_message.Message):
     age_ms: int
     def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., log_index: _Optional[int] = ..., epoch: _Optional[int] = ..., age_ms: _Optional[int] = ...) -> None: ...
 
+class TickBand(_message.Message):
+    __slots__ = ("from_price", "tick_size")
+    FROM_PRICE_FIELD_NUMBER: _ClassVar[int]
+    TICK_SIZE_FIELD_NUMBER: _ClassVar[int]
+    from_price: int
+    tick_size: int
+    def __init__(self, from_price: _Optional[int] = ..., tick_size: _Optional[int] = ...) -> None: ...
+
+class OptionTerms(_message.Message):
+    __slots__ = ("underlying", "strike_price", "option_type", "style")
+    UNDERLYING_FIELD_NUMBER: _ClassVar[int]
+    STRIKE_PRICE_FIELD_NUMBER: _ClassVar[int]
+    OPTION_TYPE_FIELD_NUMBER: _ClassVar[int]
+    STYLE_FIELD_NUMBER: _ClassVar[int]
+    underlying: str
+    strike_price: int
+    option_type: OptionType
+    style: ExerciseStyle
+    def __init__(self, underlying: _Optional[str] = ..., strike_price: _Optional[int] = ..., option_type: _Optional[_Union[OptionType, str]] = ..., style: _Optional[_Union[ExerciseStyle, str]] = ...) -> None: ...
+
+class BondTerms(_message.Message):
+    __slots__ = ("face_value", "coupon_ppm", "coupons_per_year", "day_count", "issue_time")
+    FACE_VALUE_FIELD_NUMBER: _ClassVar[int]
+    COUPON_PPM_FIELD_NUMBER: _ClassVar[int]
+    COUPONS_PER_YEAR_FIELD_NUMBER: _ClassVar[int]
+    DAY_COUNT_FIELD_NUMBER: _ClassVar[int]
+    ISSUE_TIME_FIELD_NUMBER: _ClassVar[int]
+    face_value: int
+    coupon_ppm: int
+    coupons_per_year: int
+    day_count: DayCount
+    issue_time: _timestamp_pb2.Timestamp
+    def __init__(self, face_value: _Optional[int] = ..., coupon_ppm: _Optional[int] = ..., coupons_per_year: _Optional[int] = ..., day_count: _Optional[_Union[DayCount, str]] = ..., issue_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
 class Instrument(_message.Message):
-    __slots__ = ("instrument_id", "symbol", "asset_class", "currency", "mic", "tick_size", "lot_size", "qty_decimals", "min_order_qty", "max_order_qty", "max_order_notional", "reference_price", "static_band_bp", "contract_multiplier", "stp_default", "status", "phase", "last_px", "last_qty")
+    __slots__ = ("instrument_id", "symbol", "asset_class", "currency", "mic", "tick_size", "lot_size", "qty_decimals", "min_order_qty", "max_order_qty", "max_order_notional", "reference_price", "static_band_bp", "contract_multiplier", "stp_default", "status", "phase", "last_px", "last_qty", "base_asset", "haircut_bp", "price_decimals", "price_offset", "min_order_notional", "allocation", "short_sale_rule", "isin", "expiry_time", "option", "bond", "tick_table")
     INSTRUMENT_ID_FIELD_NUMBER: _ClassVar[int]
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     ASSET_CLASS_FIELD_NUMBER: _ClassVar[int]
@@ -583,6 +695,18 @@ class Instrument(_message.Message):
     PHASE_FIELD_NUMBER: _ClassVar[int]
     LAST_PX_FIELD_NUMBER: _ClassVar[int]
     LAST_QTY_FIELD_NUMBER: _ClassVar[int]
+    BASE_ASSET_FIELD_NUMBER: _ClassVar[int]
+    HAIRCUT_BP_FIELD_NUMBER: _ClassVar[int]
+    PRICE_DECIMALS_FIELD_NUMBER: _ClassVar[int]
+    PRICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    MIN_ORDER_NOTIONAL_FIELD_NUMBER: _ClassVar[int]
+    ALLOCATION_FIELD_NUMBER: _ClassVar[int]
+    SHORT_SALE_RULE_FIELD_NUMBER: _ClassVar[int]
+    ISIN_FIELD_NUMBER: _ClassVar[int]
+    EXPIRY_TIME_FIELD_NUMBER: _ClassVar[int]
+    OPTION_FIELD_NUMBER: _ClassVar[int]
+    BOND_FIELD_NUMBER: _ClassVar[int]
+    TICK_TABLE_FIELD_NUMBER: _ClassVar[int]
     instrument_id: int
     symbol: str
     asset_class: AssetClass
@@ -602,10 +726,22 @@ class Instrument(_message.Message):
     phase: Phase
     last_px: int
     last_qty: int
-    def __init__(self, instrument_id: _Optional[int] = ..., symbol: _Optional[str] = ..., asset_class: _Optional[_Union[AssetClass, str]] = ..., currency: _Optional[str] = ..., mic: _Optional[str] = ..., tick_size: _Optional[int] = ..., lot_size: _Optional[int] = ..., qty_decimals: _Optional[int] = ..., min_order_qty: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., reference_price: _Optional[int] = ..., static_band_bp: _Optional[int] = ..., contract_multiplier: _Optional[int] = ..., stp_default: _Optional[_Union[StpMode, str]] = ..., status: _Optional[_Union[InstrumentStatus, str]] = ..., phase: _Optional[_Union[Phase, str]] = ..., last_px: _Optional[int] = ..., last_qty: _Optional[int] = ...) -> None: ...
+    base_asset: str
+    haircut_bp: int
+    price_decimals: int
+    price_offset: int
+    min_order_notional: str
+    allocation: Allocation
+    short_sale_rule: ShortSaleRule
+    isin: str
+    expiry_time: _timestamp_pb2.Timestamp
+    option: OptionTerms
+    bond: BondTerms
+    tick_table: _containers.RepeatedCompositeFieldContainer[TickBand]
+    def __init__(self, instrument_id: _Optional[int] = ..., symbol: _Optional[str] = ..., asset_class: _Optional[_Union[AssetClass, str]] = ..., currency: _Optional[str] = ..., mic: _Optional[str] = ..., tick_size: _Optional[int] = ..., lot_size: _Optional[int] = ..., qty_decimals: _Optional[int] = ..., min_order_qty: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., reference_price: _Optional[int] = ..., static_band_bp: _Optional[int] = ..., contract_multiplier: _Optional[int] = ..., stp_default: _Optional[_Union[StpMode, str]] = ..., status: _Optional[_Union[InstrumentStatus, str]] = ..., phase: _Optional[_Union[Phase, str]] = ..., last_px: _Optional[int] = ..., last_qty: _Optional[int] = ..., base_asset: _Optional[str] = ..., haircut_bp: _Optional[int] = ..., price_decimals: _Optional[int] = ..., price_offset: _Optional[int] = ..., min_order_notional: _Optional[str] = ..., allocation: _Optional[_Union[Allocation, str]] = ..., short_sale_rule: _Optional[_Union[ShortSaleRule, str]] = ..., isin: _Optional[str] = ..., expiry_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., option: _Optional[_Union[OptionTerms, _Mapping]] = ..., bond: _Optional[_Union[BondTerms, _Mapping]] = ..., tick_table: _Optional[_Iterable[_Union[TickBand, _Mapping]]] = ...) -> None: ...
 
 class OrderTerms(_message.Message):
-    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id")
+    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id", "cash_qty", "parent_cl_ord_id")
     STOP_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRAIL_FIELD_NUMBER: _ClassVar[int]
     TRAIL_UNIT_FIELD_NUMBER: _ClassVar[int]
@@ -616,6 +752,8 @@ class OrderTerms(_message.Message):
     MIN_QTY_FIELD_NUMBER: _ClassVar[int]
     STP_GROUP_FIELD_NUMBER: _ClassVar[int]
     OCO_CL_ORD_ID_FIELD_NUMBER: _ClassVar[int]
+    CASH_QTY_FIELD_NUMBER: _ClassVar[int]
+    PARENT_CL_ORD_ID_FIELD_NUMBER: _ClassVar[int]
     stop_price: int
     trail: int
     trail_unit: TrailUnit
@@ -626,21 +764,25 @@ class OrderTerms(_message.Message):
     min_qty: int
     stp_group: int
     oco_cl_ord_id: str
-    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ...) -> None: ...
+    cash_qty: str
+    parent_cl_ord_id: str
+    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ...) -> None: ...
 
 class ChangedTerms(_message.Message):
-    __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty")
+    __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty", "price_scaled")
     STOP_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRAIL_FIELD_NUMBER: _ClassVar[int]
     PEG_OFFSET_FIELD_NUMBER: _ClassVar[int]
     PEG_LIMIT_FIELD_NUMBER: _ClassVar[int]
     DISPLAY_QTY_FIELD_NUMBER: _ClassVar[int]
+    PRICE_SCALED_FIELD_NUMBER: _ClassVar[int]
     stop_price: int
     trail: int
     peg_offset: int
     peg_limit: int
     display_qty: int
-    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ...) -> None: ...
+    price_scaled: bool
+    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., price_scaled: _Optional[bool] = ...) -> None: ...
 
 class Order(_message.Message):
     __slots__ = ("order_id", "cl_ord_id", "symbol", "account", "member", "session_id", "side", "ord_type", "time_in_force", "stp_mode", "flags", "ord_status", "order_qty", "cum_qty", "leaves_qty", "price", "cum_notional", "avg_px", "expire_time", "entry_time", "transact_time", "reject_reason", "terms", "is_waiting", "book")

@@ -7,6 +7,9 @@ Prices are int64 in units of 1e-9 of the quote currency. Quantities are int64 in
 the instrument: one base unit is 10^-Instrument.qty_decimals of what is shown to people. Times
 come from the log entry, never from the clock of the node that answers. Every enum number equals
 the number in the log and is never changed or reused.
+
+An instrument may have a price scale of its own (Instrument.price_decimals and price_offset).
+All its prices, wherever "1e-9 quote units" is written, are then in that scale.
 """
 
 from collections import abc as _abc

@@ -107,7 +107,7 @@ class AverageDailyVolume(_message.Message):
     def __init__(self, symbol: _Optional[str] = ..., adv_qty: _Optional[int] = ...) -> None: ...
 
 class Balance(_message.Message):
-    __slots__ = ("currency", "cash", "reserved", "buying_power", "equity", "gross_value", "initial_margin", "maintenance_margin", "call_deadline", "realised", "unrealised")
+    __slots__ = ("currency", "cash", "reserved", "buying_power", "equity", "gross_value", "initial_margin", "maintenance_margin", "call_deadline", "realised", "unrealised", "withdrawable", "withdrawal_hold")
     CURRENCY_FIELD_NUMBER: _ClassVar[int]
     CASH_FIELD_NUMBER: _ClassVar[int]
     RESERVED_FIELD_NUMBER: _ClassVar[int]
@@ -119,6 +119,8 @@ class Balance(_message.Message):
     CALL_DEADLINE_FIELD_NUMBER: _ClassVar[int]
     REALISED_FIELD_NUMBER: _ClassVar[int]
     UNREALISED_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWABLE_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWAL_HOLD_FIELD_NUMBER: _ClassVar[int]
     currency: str
     cash: str
     reserved: str
@@ -130,7 +132,9 @@ class Balance(_message.Message):
     call_deadline: _timestamp_pb2.Timestamp
     realised: str
     unrealised: str
-    def __init__(self, currency: _Optional[str] = ..., cash: _Optional[str] = ..., reserved: _Optional[str] = ..., buying_power: _Optional[str] = ..., equity: _Optional[str] = ..., gross_value: _Optional[str] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., call_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ...) -> None: ...
+    withdrawable: str
+    withdrawal_hold: str
+    def __init__(self, currency: _Optional[str] = ..., cash: _Optional[str] = ..., reserved: _Optional[str] = ..., buying_power: _Optional[str] = ..., equity: _Optional[str] = ..., gross_value: _Optional[str] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., call_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ..., withdrawable: _Optional[str] = ..., withdrawal_hold: _Optional[str] = ...) -> None: ...
 
 class Holding(_message.Message):
     __slots__ = ("symbol", "qty", "cost", "realised", "unrealised", "mark_px", "open_buy_qty", "open_sell_qty", "currency", "market_value", "average_px")

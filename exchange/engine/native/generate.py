@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Iterator
 from typing import Any
 
 from exchange.engine.native import view_rows
@@ -48,6 +49,11 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     enums.HaltScope,
     enums.ClosingPriceSource,
     enums.CancelReason,
+    enums.Allocation,
+    enums.ShortSaleRule,
+    enums.OptionType,
+    enums.ExerciseStyle,
+    enums.DayCount,
     reject.RejectReason,
     risk.AccountType,
     risk.AccountFlag,
@@ -120,29 +126,41 @@ def _enum(kind: type[enum.IntEnum | enum.IntFlag]) -> str:
 
 
 def _record(layout: Layout[Any], parts: list[str], done: dict[str, None]) -> None:
-    for nested in layout.nested:
+    extension = layout.extension
+    for nested in (*layout.nested, *(extension.nested if extension else ())):
         _record(nested, parts, done)
     name = layout.record.__name__
     if name in done:
         return
     done[name] = None
-    nested_names = iter(_nested_in_class_order(layout))
-    fields = []
-    for field, kind in layout.pairs:
-        if kind == "record":
-            fields.append(f"  {next(nested_names)} {_member(field)}{{}};")
-        elif kind == "list":
-            fields.append(f"  std::vector<{next(nested_names)}> {_member(field)}{{}};")
-        elif kind in STRING_MAX:
-            fields.append(f"  std::string_view {_member(field)}{{}};")
-        else:
-            fields.append(f"  {_TYPES[kind]} {_member(field)}{{}};")
     parts.append(f"struct {name} {{")
-    parts.extend(fields)
+    parts.extend(f"  {kind} {field}{{}};" for kind, field in _members(layout))
+    if extension:
+        differences = []
+        for (kind, field), default in zip(_members(extension), layout.defaults, strict=True):
+            value = default if isinstance(default, int) and default else ""
+            parts.append(f"  {kind} {field}{{{value}}};")
+            is_sized = isinstance(default, str | tuple)
+            differences.append(f"!{field}.empty()" if is_sized else f"{field} != {kind}{{{value}}}")
+        differs = " || ".join(differences).replace(" != Int256{}", "")
+        parts.append(f"  [[gnu::always_inline]] bool is_extended() const {{ return {differs}; }}")
     parts.append(f"  bool operator==(const {name}&) const = default;")
     parts.append("};\n")
-    parts.append(_put(layout))
-    parts.append(_get(layout))
+    if extension:
+        parts.extend((_put(extension, "put_extension"), _get(extension, "get_extension")))
+    parts.extend((_put(layout, "put"), _get(layout, "get")))
+
+
+def _members(layout: Layout[Any]) -> Iterator[tuple[str, str]]:
+    """C++ type and name of each field."""
+    nested_names = iter(_nested_in_class_order(layout))
+    for field, kind in layout.pairs:
+        if kind == "record":
+            yield next(nested_names), _member(field)
+        elif kind == "list":
+            yield f"std::vector<{next(nested_names)}>", _member(field)
+        else:
+            yield "std::string_view" if kind in STRING_MAX else _TYPES[kind], _member(field)
 
 
 # Fields in the order of the bytes, each with the layout of what is nested in it.
@@ -167,9 +185,9 @@ def _nested_in_class_order(layout: Layout[Any]) -> list[str]:
     return [named[field] for field, kind in layout.pairs if kind in ("record", "list")]
 
 
-def _put(layout: Layout[Any]) -> str:
+def _put(layout: Layout[Any], function: str) -> str:
     name = layout.record.__name__
-    lines = [f"[[gnu::always_inline]] inline void put(Pen& out, const {name}& r) {{"]
+    lines = [f"[[gnu::always_inline]] inline void {function}(Pen& out, const {name}& r) {{"]
     for field, kind in _byte_order(layout):
         if kind in FIXED_CODES or kind == "blob":
             lines.append(f"  out.{kind}(r.{_member(field)});")
@@ -180,16 +198,20 @@ def _put(layout: Layout[Any]) -> str:
             lines.append(f"  for (const auto& item : r.{_member(field)}) put(out, item);")
         else:
             lines.append(f"  out.str(r.{_member(field)});")
+    if layout.extension:
+        lines.append("  if (!r.is_extended()) [[likely]] return;")
+        lines.append("  out.u8(kExtensionMark);")
+        lines.append("  put_extension(out, r);")
     lines.append("}")
     return "\n".join(lines)
 
 
-def _get(layout: Layout[Any]) -> str:
+def _get(layout: Layout[Any], function: str) -> str:
     name = layout.record.__name__
     order = _byte_order(layout)
     size = layout.fixed_size
     in_line = "[[gnu::always_inline]] " if name in _FREQUENT else ""
-    lines = [f"{in_line}inline bool get(In& in, {name}& r) {{"]
+    lines = [f"{in_line}inline bool {function}(In& in, {name}& r) {{"]
     lines.append(f'  if (!in.need({size}, "{name}")) return false;')
     at = 0
     for field, kind in order:
@@ -221,6 +243,10 @@ def _get(layout: Layout[Any]) -> str:
                 f'  if (!in.str(r.{_member(field)}, {STRING_MAX[kind]}, {ascii_only}, "{field}"))'
                 " return false;"
             )
+    if layout.extension:
+        lines.append("  if (in.extension()) [[unlikely]]")
+        empty = f'in.empty_extension("{name}")'
+        lines.append(f"    return get_extension(in, r) && (r.is_extended() || {empty});")
     lines.append("  return true;")
     lines.append("}\n")
     return "\n".join(lines)
@@ -241,6 +267,8 @@ def _commands() -> str:
         lines.append(f"    case {kind}: {{")
         if rules_needed(kind) > RULES_8:
             lines.append(f"      if (rules_version < {rules_needed(kind)}) break;")
+        if any(part.extension for part in (layout, *layout.nested)):
+            lines.append("      in.extended = rules_version >= kRules9;")
         lines.append(f"      {name} command;")
         lines.append(f'      if (!get(in, command) || !in.at_end("{name}")) return false;')
         lines.append("      visit(command);")

@@ -26,7 +26,7 @@ from exchange.model.command import (
 )
 from exchange.model.corporate_action import SplitInstrument
 from exchange.model.enums import Standing
-from exchange.model.instrument import Account, Member, mask_of
+from exchange.model.instrument import Account, Member
 
 
 class AdminServicer(AuctionControl):
@@ -39,7 +39,7 @@ class AdminServicer(AuctionControl):
         by = self._desk.signature(call, request.request_id)
         command = CreateInstrument(
             **by,
-            instrument=to.instrument_of(request.instrument),
+            instrument=to.instrument_of(request.instrument, self._core.directory),
         )
         answer, outcome = await self._desk.carry_out(command, pb.CreateInstrumentResponse)
         answer.instrument.CopyFrom(await self._instrument(outcome.target_id))
@@ -50,17 +50,16 @@ class AdminServicer(AuctionControl):
     ) -> pb.UpdateInstrumentResponse:
         """Change the fields of the mask."""
         by = self._desk.signature(call, request.request_id)
-        symbol = request.instrument.symbol
-        current = named_instrument(self._core.directory, symbol, "instrument.symbol")
-        command = UpdateInstrument(
-            **by,
-            instrument=to.updated_instrument(
-                current, request.instrument, list(request.update_mask.paths)
-            ),
-            mask=mask_of(request.update_mask.paths),
-        )
+        directory, message = self._core.directory, request.instrument
+        if request.new_symbol:
+            changed, mask = to.renamed_instrument(request, directory)
+        else:
+            current = named_instrument(directory, message.symbol, "instrument.symbol")
+            paths = list(request.update_mask.paths)
+            changed, mask = to.updated_instrument(current, message, paths, directory)
+        command = UpdateInstrument(changed, mask=mask, **by)
         answer, _ = await self._desk.carry_out(command, pb.UpdateInstrumentResponse)
-        answer.instrument.CopyFrom(await self._instrument(current.instrument_id))
+        answer.instrument.CopyFrom(await self._instrument(changed.instrument_id))
         return answer
 
     async def SplitInstrument(
@@ -90,6 +89,7 @@ class AdminServicer(AuctionControl):
         by = self._desk.signature(call, request.request_id)
         command = CreateMember(
             **by,
+            lei=fields.name(request.lei, "lei"),
             name=fields.required_name(request.name, "name"),
         )
         answer, outcome = await self._desk.carry_out(command, pb.CreateMemberResponse)
@@ -103,10 +103,12 @@ class AdminServicer(AuctionControl):
         """Enable or disable a member."""
         by = self._desk.signature(call, request.request_id)
         directory = self._core.directory
+        standing_of = fields.optional_enum_number if request.lei else fields.enum_number
         command = UpdateMember(
             **by,
             member_id=to.member_id_of_name(request.member, directory),
-            standing=fields.enum_number(request.standing, Standing, "standing"),
+            standing=standing_of(request.standing, Standing, "standing"),
+            lei=fields.name(request.lei, "lei"),
         )
         answer, _ = await self._desk.carry_out(command, pb.UpdateMemberResponse)
         answer.member.CopyFrom(to.describe_member(self._member(command.member_id), directory))
@@ -185,7 +187,7 @@ class AdminServicer(AuctionControl):
         view = await self._core.query(lambda engine: engine.instrument(instrument_id))
         if view is None:
             raise _missing("instrument", instrument_id)
-        return to.describe_instrument(view)
+        return to.describe_instrument(view, self._core.directory)
 
     def _member(self, member_id: int) -> Member:
         member = self._core.directory.member(member_id)

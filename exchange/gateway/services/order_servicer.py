@@ -17,6 +17,7 @@ from exchange.gateway.session.order_session import RESPONSE_BYTES_MAX, OrderSess
 from exchange.gateway.session.session_machine import SessionMachine
 from exchange.gateway.translate.field_checks import fault, required_message
 from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.named import refuse_scaled
 from exchange.gateway.translate.orders import (
     OrderEntry,
     cancel_order,
@@ -26,6 +27,7 @@ from exchange.gateway.translate.orders import (
 )
 from exchange.model.codec import encode_command
 from exchange.model.command import MassCancel
+from exchange.model.enums import OrderFlag
 
 NO_SESSION = 0
 
@@ -60,6 +62,8 @@ class OrderServicer(OrderQueries):
         """Enter one order."""
         member_id = member_id_of(call.principal, self._core.directory)
         required_message(request, "order")
+        if not request.order.flags & OrderFlag.PRICE_SCALED.value:
+            refuse_scaled(self._core.directory, request.order.symbol)
         order = new_order(request.order, member_id, self._core.directory)
         header, result = await self._carry_out(order, member_id)
         return pb.SubmitOrderResponse(

@@ -30,7 +30,8 @@ class ReferenceDataServicer:
         if view is None:
             raise InvariantViolation("NAMED_INSTRUMENT_UNKNOWN", number=number)
         return pb.GetInstrumentResponse(
-            header=response_header(self._core), instrument=describe_instrument(view)
+            header=response_header(self._core),
+            instrument=describe_instrument(view, self._core.directory),
         )
 
     async def ListInstruments(
@@ -50,6 +51,8 @@ class ReferenceDataServicer:
             token = encode_page_token(rows[size - 1].instrument.instrument_id, FILTER)
         return pb.ListInstrumentsResponse(
             header=response_header(self._core),
-            instruments=await self._core.feeds.turns.read(map(describe_instrument, rows[:size])),
+            instruments=await self._core.feeds.turns.read(
+                describe_instrument(row, self._core.directory) for row in rows[:size]
+            ),
             next_page_token=token,
         )

@@ -7,9 +7,8 @@ which the engine refuses: 0 would mean "all".
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
+from google.protobuf.field_mask_pb2 import FieldMask
 
 from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.api.v1 import common_pb2
@@ -17,6 +16,8 @@ from exchange.engine.port import InstrumentView, KillSwitchView
 from exchange.feeds.directory import Directory
 from exchange.gateway.translate import field_checks as check
 from exchange.gateway.translate.api_enum import api_enum
+from exchange.gateway.translate.instrument_terms import describe_terms, instrument_terms
+from exchange.gateway.translate.named import unknown_instrument
 from exchange.gateway.translate.orders import account_filter, instrument_filter
 from exchange.gateway.translate.unknown_id import unknown_id
 from exchange.model.enums import AssetClass, InstrumentStatus, KillScope, StpMode
@@ -29,7 +30,7 @@ ACCOUNTS_SHOWN = 20
 """Of each member; so a page of 1,000 members stays below 2 MiB."""
 
 
-def instrument_of(message: common_pb2.Instrument) -> Instrument:
+def instrument_of(message: common_pb2.Instrument, directory: Directory) -> Instrument:
     """A whole instrument; ClientFault INVALID_FIELD names the first field that has no bytes.
 
     Defaults of the API: contract_multiplier 1, stp_default CANCEL_INCOMING, status ACTIVE.
@@ -51,9 +52,10 @@ def instrument_of(message: common_pb2.Instrument) -> Instrument:
         max_order_notional=check.notional_number(message.max_order_notional, "max_order_notional"),
         reference_price=check.not_negative(message.reference_price, "reference_price"),
         static_band_bp=message.static_band_bp,
-        contract_multiplier=multiplier or 1,
+        contract_multiplier=multiplier or message.bond.face_value // 100 or 1,
         stp_default=stp or StpMode.CANCEL_INCOMING,
         status=status or InstrumentStatus.ACTIVE,
+        **instrument_terms(message, directory),
     )
 
 
@@ -78,26 +80,42 @@ _UNNAMED = Instrument(
 
 
 def updated_instrument(
-    current: Instrument, message: common_pb2.Instrument, mask: list[str]
-) -> Instrument:
-    """What the command says of `current`: the fields of `mask` from `message`, the others empty.
+    current: Instrument, message: common_pb2.Instrument, mask: list[str], directory: Directory
+) -> tuple[Instrument, int]:
+    """The command's instrument and mask: the fields of `mask` from `message`, the others empty.
 
     So a repeat is the same command whatever has become of the instrument in the meantime (R10.1).
     """
     if not mask:
         raise check.fault("update_mask", "at least one field to change is required")
-    known = {field.name for field in msgspec.structs.fields(Instrument)}
+    known = message.DESCRIPTOR.fields_by_name
     for path in mask:
         if path == "symbol" or path in OUTPUT_ONLY or path not in known:
             raise check.fault("update_mask", f"{path[:50]!r} is not a field that can be changed")
-    merged = describe_instrument(InstrumentView(current, 0, 0, 0))
+    merged = describe_instrument(InstrumentView(current, 0, 0, 0), directory)
     for path in mask:
-        value: Any = getattr(message, path)
-        setattr(merged, path, value)
-    named = masked(_UNNAMED, instrument_of(merged), mask_of(mask))
+        merged.ClearField(path)  # type: ignore[arg-type]
+    given = [field.name for field, _ in message.ListFields() if field.name in mask]
+    FieldMask(paths=given).MergeMessage(message, merged)
+    bits = mask_of("expiry_ts_ns" if path == "expiry_time" else path for path in mask)
+    named = masked(_UNNAMED, instrument_of(merged, directory), bits)
     return msgspec.structs.replace(
         named, instrument_id=current.instrument_id, symbol=current.symbol
-    )
+    ), bits
+
+
+def renamed_instrument(
+    request: pb.UpdateInstrumentRequest, directory: Directory
+) -> tuple[Instrument, int]:
+    """The command's instrument and mask for a symbol change; a retry finds the new symbol."""
+    if request.update_mask.paths:
+        raise check.fault("update_mask", "must be empty when new_symbol is given")
+    old, new = request.instrument.symbol, check.name(request.new_symbol, "new_symbol")
+    current = directory.instrument_by_symbol(old) or directory.instrument_by_symbol(new)
+    if current is None:
+        raise unknown_instrument(old, "instrument.symbol")
+    renamed = msgspec.structs.replace(_UNNAMED, instrument_id=current.instrument_id, symbol=new)
+    return renamed, mask_of(["symbol"])
 
 
 def member_id_of_name(name: str, directory: Directory) -> int:
@@ -160,7 +178,7 @@ _FIELDS_OF_SCOPE: dict[KillScope, set[str]] = {
 }
 
 
-def describe_instrument(view: InstrumentView) -> common_pb2.Instrument:
+def describe_instrument(view: InstrumentView, directory: Directory) -> common_pb2.Instrument:
     """An instrument with what moves."""
     row = view.instrument
     return common_pb2.Instrument(
@@ -183,6 +201,7 @@ def describe_instrument(view: InstrumentView) -> common_pb2.Instrument:
         phase=api_enum(view.phase),
         last_px=view.last_price,
         last_qty=view.last_qty,
+        **describe_terms(row, directory),
     )
 
 
@@ -207,6 +226,7 @@ def describe_member(member: Member, directory: Directory) -> pb.Member:
         standing=api_enum(member.standing),
         accounts=[describe_account(row, directory) for row in shown if row is not None],
         account_count=len(ids),
+        lei=member.lei,
     )
 
 

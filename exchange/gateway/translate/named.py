@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.errors import ClientFault
 from exchange.feeds.directory import Directory
 from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.price_scale import PRICE_SCALES_KEY
 
 SHOWN = 50
 """Characters of a wrong name that the answer repeats."""
@@ -16,6 +17,18 @@ def named_instrument(directory: Directory, symbol: str, field: str = "symbol") -
     if found is None:
         raise unknown_instrument(symbol, field)
     return found
+
+
+def refuse_scaled(directory: Directory, symbol: str) -> None:
+    """Raise ClientFault if a caller that assumes units of 1e-9 names a scaled instrument."""
+    found = directory.instrument_by_symbol(symbol)
+    if found is not None and found.is_scaled:
+        raise ClientFault(
+            "PRICE_SCALE_REQUIRED",
+            f"prices of {symbol} are not in units of 1e-9 (price_decimals {found.price_decimals}, "
+            f"price_offset {found.price_offset}); use that scale, flag orders PRICE_SCALED and "
+            f"send the metadata `{PRICE_SCALES_KEY}: 1`",
+        )
 
 
 def named_member(directory: Directory, name: str) -> Member:

@@ -11,6 +11,7 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.feeds.directory import Directory
 from exchange.gateway.translate import field_checks as check
+from exchange.gateway.translate.money import cash_bound
 from exchange.gateway.translate.unknown_id import UnknownId, unknown_id
 from exchange.model.command import (
     CancelOrder,
@@ -109,6 +110,7 @@ def mass_cancel(message: pb.MassCancel, member_id: int, directory: Directory) ->
         account_id=account_filter(message.account, member_id, directory),
         instrument_id=instrument_filter(message.symbol, directory),
         side=check.optional_enum_number(message.side, Side, "side"),
+        quotes_only=int(message.quotes_only),
         cl_ord_id=check.identifier(message.cl_ord_id, "cl_ord_id"),
     )
 
@@ -162,6 +164,8 @@ def _order_terms(message: common_pb2.OrderTerms) -> OrderTerms:
         min_qty=check.not_negative(message.min_qty, "terms.min_qty"),
         stp_group=message.stp_group,
         oco_cl_ord_id=check.identifier(message.oco_cl_ord_id, "terms.oco_cl_ord_id"),
+        cash_qty=cash_bound(message.cash_qty, "terms.cash_qty"),
+        parent_cl_ord_id=check.identifier(message.parent_cl_ord_id, "terms.parent_cl_ord_id"),
     )
 
 
@@ -170,6 +174,7 @@ def _changed_terms(message: common_pb2.ChangedTerms) -> ChangedTerms:
         stop_price=check.not_negative(message.stop_price, "terms.stop_price"),
         trail=check.not_negative(message.trail, "terms.trail"),
         peg_offset_given=int(message.HasField("peg_offset")),
+        price_scaled=int(message.price_scaled),
         peg_offset=message.peg_offset,
         peg_limit=check.not_negative(message.peg_limit, "terms.peg_limit"),
         display_qty=check.not_negative(message.display_qty, "terms.display_qty"),

@@ -12,6 +12,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.feeds.directory import Directory
 from exchange.feeds.index_keys import EXEC_TYPES
 from exchange.gateway.translate.api_enum import api_enum
+from exchange.gateway.translate.money import cash_text
 from exchange.model.codec import EventRecord
 from exchange.model.dark import is_dark
 from exchange.model.enums import ExecType, Side
@@ -241,6 +242,8 @@ class Reporter:
         report.last_qty = event.qty
         report.last_px = event.price
         report.trade_id = event.trade_id
+        if fee := event.buy_fee if order is event.buy else event.sell_fee:
+            report.commission, report.commission_currency = cash_text(fee), event.currency
         if not isinstance(event, Trade):  # R9.4: the trade is named by trade_id
             report.text = event.reason
         elif event.aggressor:  # else nobody takes: in an auction, at a midpoint that came
@@ -302,6 +305,8 @@ def terms_message(terms: OrderTerms) -> common_pb2.OrderTerms:
         min_qty=terms.min_qty,
         stp_group=terms.stp_group,
         oco_cl_ord_id=terms.oco_cl_ord_id,
+        cash_qty=cash_text(terms.cash_qty) if terms.cash_qty else "",
+        parent_cl_ord_id=terms.parent_cl_ord_id,
     )
 
 

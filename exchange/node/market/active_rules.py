@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from exchange.errors import ClientFault
-from exchange.model.codec import command_kinds
+from exchange.model.codec import command_kinds, extended_kinds
 from exchange.model.command import CommandKind
-from exchange.model.rules_version import NEWEST_RULES, rules_needed
+from exchange.model.rules_version import NEWEST_RULES, RULES_9, rules_needed
 
 
 class ActiveRules:
@@ -55,6 +55,12 @@ class ActiveRules:
                     f"{CommandKind(kind).name} needs rules version {rules_needed(kind)} and this "
                     f"market runs version {self.version}: run `exctl cluster upgrade`",
                 )
+        if extended := extended_kinds(body):
+            raise ClientFault(
+                "RULES_VERSION_TOO_OLD",
+                f"this {CommandKind(min(extended)).name} uses fields of rules version {RULES_9} "
+                f"and this market runs version {self.version}: run `exctl cluster upgrade`",
+            )
         if CommandKind.ACTIVATE_RULES in kinds:
             self._refuse_old_peers()
             # Before the log has the entry, which an older build would skip.

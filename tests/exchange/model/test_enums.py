@@ -37,7 +37,8 @@ FROZEN: dict[type[IntEnum], str] = {
     "REDUCE_ONLY_POSITION 18 POST_ONLY_WOULD_TAKE 19 "
     "AUCTION_UNEXECUTED 20 AUCTION_PRICED 21 BAND_REPRICED 22 "
     "FORCED_LIQUIDATION 25 EMERGENCY_CLOSE 26 "
-    "DARK_BOOK_CLOSED 30 CORPORATE_ACTION 31",
+    "DARK_BOOK_CLOSED 30 CORPORATE_ACTION 31 "
+    "INSTRUMENT_EXPIRED 40 TICK_SIZE_CHANGED 41 BRACKET 42 QUOTE_REPLACED 43 QUOTE_PROTECTION 44",
     enums.BookKind: "LIT 1 DARK 2",
     enums.BreakerScope: "NONE 1 INSTRUMENT 2 MARKET 3",
     enums.HaltScope: "INSTRUMENT 1 BREAKER 2 ASSET_CLASS 4 MARKET 8 MARKET_BREAKER 16",
@@ -92,7 +93,7 @@ def test_zero_means_not_given_and_one_byte_is_enough(kind: type[IntEnum]) -> Non
 
 
 def test_flags_are_single_bits_of_sixteen() -> None:
-    assert [flag.value for flag in OrderFlag] == [1, 2, 4, 8, 16, 32]
+    assert [flag.value for flag in OrderFlag] == [1 << bit for bit in range(13)]
 
 
 @pytest.mark.parametrize("kind", FROZEN, ids=lambda kind: kind.__name__)

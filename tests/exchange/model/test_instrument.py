@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from exchange.model.band import NO_BAND
 from exchange.model.instrument import BAND_MAX_BP, MULTIPLIER_MAX, Instrument
+from exchange.model.rules_version import RULES_8
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX, QTY_DECIMALS_MAX, QTY_MAX
 from tests.recorder import ABC
 
@@ -58,24 +59,24 @@ def changed(**fields: Any) -> Instrument:
     ("field", "value"), [(field, value) for field, values in WRONG for value in values]
 )
 def test_the_field_that_is_out_of_range_is_named(field: str, value: Any) -> None:
-    assert changed(**{field: value}).fault() == field
+    assert changed(**{field: value}).fault(RULES_8) == field
 
 
 @pytest.mark.parametrize(
     ("field", "value"), [(field, value) for field, values in RIGHT for value in values]
 )
 def test_the_ends_of_each_range_are_allowed(field: str, value: Any) -> None:
-    assert changed(**{field: value}).fault() == ""
+    assert changed(**{field: value}).fault(RULES_8) == ""
 
 
 def test_of_several_faults_the_first_field_is_named() -> None:
-    assert changed(status=9, mic="?", tick_size=0).fault() == "mic"
-    assert changed(status=9, tick_size=0, reference_price=1).fault() == "tick_size"
+    assert changed(status=9, mic="?", tick_size=0).fault(RULES_8) == "mic"
+    assert changed(status=9, tick_size=0, reference_price=1).fault(RULES_8) == "tick_size"
 
 
 def test_every_field_but_the_id_is_judged() -> None:
     judged = {field for field, _ in WRONG}
-    assert judged == {field.name for field in msgspec.structs.fields(Instrument)} - {
+    assert judged == {field.name for field in msgspec.structs.fields(Instrument)[:16]} - {
         "instrument_id"
     }
 

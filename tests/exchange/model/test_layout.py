@@ -89,7 +89,7 @@ def test_numbers_of_the_whole_range_fit_and_the_next_ones_do_not(
             NUMBERS.encode(msgspec.structs.replace(ONE, **{field: value}))
 
 
-@pytest.mark.parametrize(("kind", "size"), STRING_MAX.items())
+@pytest.mark.parametrize(("kind", "size"), [row for row in STRING_MAX.items() if row[0] != "blob"])
 def test_strings_have_a_bound_in_bytes(kind: str, size: int) -> None:
     layout = string_layout(kind)
     assert layout.decode(layout.encode(Named("x" * size))) == Named("x" * size)

@@ -17,11 +17,12 @@ from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import appraise, owes_elsewhere, position_value, share
 from exchange.engine.reference.state import State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
-from exchange.model.instrument import CURRENCY_PATTERN
+from exchange.model.instrument import is_currency
 from exchange.model.reject import RejectReason as R
 from exchange.model.risk import AccountType, CashDirection
 from exchange.model.risk_command import AdjustCash, AdjustPosition
 from exchange.model.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.rules_version import RULES_8
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX, QTY_MAX
 
 
@@ -92,7 +93,7 @@ def _judge_cash(state: State, command: AdjustCash) -> Verdict:
         return refuse(R.INVALID_FIELD, "direction")
     if not 1 <= command.amount <= NOTIONAL_MAX:
         return refuse(R.INVALID_FIELD, "amount")
-    if not CURRENCY_PATTERN.fullmatch(command.currency):
+    if not is_currency(command.currency, RULES_8):
         return refuse(R.INVALID_FIELD, "currency")
     if command.direction == CashDirection.WITHDRAWAL:
         free = free_cash(state, command.account_id, command.currency)

@@ -45,7 +45,7 @@ from exchange.model.enums import (
 )
 from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
 from exchange.model.instrument import (
-    ALL_FIELDS,
+    BASIC_FIELDS,
     NAME_PATTERN,
     Account,
     Instrument,
@@ -54,6 +54,7 @@ from exchange.model.instrument import (
     masked,
 )
 from exchange.model.reject import RejectReason as R
+from exchange.model.rules_version import RULES_8
 
 _REFERENCE_PRICE = mask_of(["reference_price"])
 _AFTER_TRADING = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
@@ -63,7 +64,7 @@ _FIXED_WITH_OPEN_ORDERS = ("tick_size", "lot_size", *_FIXED_WITH_POSITIONS)
 
 def _judge_create_instrument(state: State, command: CreateInstrument) -> Verdict:
     instrument = command.instrument
-    fault = instrument.fault()
+    fault = instrument.fault(RULES_8)
     if fault:
         return refuse(R.INVALID_SYMBOL if fault == "symbol" else R.INVALID_FIELD, fault)
     if instrument.status != InstrumentStatus.ACTIVE:
@@ -88,12 +89,12 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
     former = listing.instrument
     if former.status == InstrumentStatus.RETIRED:
         return refuse(R.INSTRUMENT_RETIRED, former.symbol)
-    if not 1 <= command.mask <= ALL_FIELDS:
+    if not 1 <= command.mask <= BASIC_FIELDS:
         return refuse(R.INVALID_FIELD, "mask")
     instrument = masked(former, command.instrument, command.mask)
     if instrument.symbol != former.symbol:
         return refuse(R.INVALID_FIELD, "symbol")
-    fault = instrument.fault()
+    fault = instrument.fault(RULES_8)
     if fault:
         return refuse(R.INVALID_FIELD, fault)
     if instrument == former and not _names_closing_price(listing, command):

@@ -31,6 +31,7 @@ struct Accounts {
 class Names {
  public:
   void instrument(uint32_t id, std::string_view symbol) {
+    instruments_.erase(symbols_[id]);  // its former symbol
     symbols_[id] = symbol;
     instruments_[std::string(symbol)] = id;
   }

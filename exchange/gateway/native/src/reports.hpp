@@ -44,6 +44,7 @@ struct ReportFields {
   uint32_t liquidity = 0, reject_reason = 0, cancel_reason = 0;
   bool poss_dup = false;
   const OrderTerms* terms = nullptr;
+  const Trade* charged = nullptr;  // a trade with fees
 };
 
 struct MassReport {
@@ -216,6 +217,7 @@ class ReportWriter {
       f.last_qty = e.qty;
       f.last_px = e.price;
       f.trade_id = e.trade_id;
+      if (!e.currency.empty()) f.charged = &e;
       int own = order == &e.buy ? Side::BUY_ : Side::SELL_;
       if (e.aggressor) f.liquidity = e.aggressor == own ? kTaker : kMaker;
       write<field>(f, *order);
@@ -356,8 +358,35 @@ class ReportWriter {
     if (f.terms) terms(pen, *f.terms);
     pen.number<34>(f.trigger_price);
     if (o.flags & OrderFlag::DARK_BOOK_) pen.number<37>(kDarkBook);
+    if (f.charged) commission(pen, *f.charged, o);
     pen.end_message(mark);
     end(pen);
+  }
+
+  static void commission(wire::Pen& pen, const Trade& e, const OrderState& o) {
+    const Int256& fee = &o == &e.buy ? e.buy_fee : e.sell_fee;
+    if (!fee) return;
+    cash<38>(pen, fee);
+    pen.text<39>(e.currency);
+  }
+
+  // Cash units as a decimal number without trailing zeros.
+  template <uint32_t field>
+  static void cash(wire::Pen& pen, const Int256& amount) {
+    char digits[96];
+    char *end = digits + sizeof digits, *at = end;
+    Int256 rest = abs(amount);
+    for (int group = 0; group < 2 || rest; ++group) {
+      uint64_t low = 0;
+      for (int i = 3; i >= 0; --i) rest.w[i] = divide_word(low, rest.w[i], 1'000'000'000'000'000'000);
+      for (int i = 0; i < 9; ++i, low /= 100) std::memcpy(at -= 2, &kPairs[low % 100], 2);
+      if (!group) *--at = '.';
+    }
+    while (at[0] == '0' && at[1] != '.') ++at;
+    while (end[-1] == '0') --end;
+    if (end[-1] == '.') --end;
+    if (amount.negative()) *--at = '-';
+    pen.text<field>({at, static_cast<size_t>(end - at)});
   }
 
   // cum_notional as a decimal number, and the average price.
@@ -397,6 +426,8 @@ class ReportWriter {
     pen.number<8>(t.min_qty);
     pen.number<9>(uint64_t{t.stp_group});
     pen.text<10>(t.oco_cl_ord_id);
+    if (t.cash_qty) cash<11>(pen, t.cash_qty);
+    pen.text<12>(t.parent_cl_ord_id);
     pen.end_message(mark);
   }
 

@@ -41,6 +41,7 @@ struct WireTime {
 struct WireTerms {
   bool given = false;
   bool peg_offset_given = false;
+  bool price_scaled = false;
   int64_t stop_price = 0, trail = 0, peg_offset = 0, peg_limit = 0, display_qty = 0, min_qty = 0;
   int32_t trail_unit = 0, peg = 0;
   uint32_t stp_group = 0;
@@ -66,6 +67,7 @@ struct WireChange {
 struct WireMassCancel {
   std::string_view cl_ord_id, symbol, account;
   int32_t side = 0;
+  bool quotes_only = false;
 };
 
 class RequestReader {
@@ -187,6 +189,8 @@ class RequestReader {
         case wire::tag(8, wire::kVarint): fine = number(in, to.min_qty); break;
         case wire::tag(9, wire::kVarint): fine = number(in, to.stp_group); break;
         case wire::tag(10, wire::kBytes): fine = in.text(to.oco_cl_ord_id); break;
+        case wire::tag(11, wire::kBytes):  // cash_qty and parent_cl_ord_id: left to the Python codec
+        case wire::tag(12, wire::kBytes): return false;
         default: fine = in.skip(key);
       }
       if (!fine) return false;
@@ -210,6 +214,7 @@ class RequestReader {
           break;
         case wire::tag(4, wire::kVarint): fine = number(in, to.peg_limit); break;
         case wire::tag(5, wire::kVarint): fine = number(in, to.display_qty); break;
+        case wire::tag(6, wire::kVarint): fine = number(in, to.price_scaled); break;
         default: fine = in.skip(key);
       }
       if (!fine) return false;
@@ -286,6 +291,7 @@ class RequestReader {
                   : key == wire::tag(2, wire::kBytes)  ? in.text(to.symbol)
                   : key == wire::tag(3, wire::kBytes)  ? in.text(to.account)
                   : key == wire::tag(4, wire::kVarint) ? number(in, to.side)
+                  : key == wire::tag(5, wire::kVarint) ? number(in, to.quotes_only)
                                                        : in.skip(key);
       if (!fine) return false;
     }
@@ -347,6 +353,7 @@ class RequestReader {
     ReplaceOrderWithTerms r{
         {member_id_, w.order_id, w.order_qty, w.price, w.cl_ord_id, w.orig_cl_ord_id},
         {t.stop_price, t.trail, t.peg_offset_given, t.peg_offset, t.peg_limit, t.display_qty}};
+    r.terms.price_scaled = w.terms.price_scaled;
     if (r.terms == ChangedTerms{}) {
       record(CommandKind::REPLACE_ORDER_, r.replace);
     } else {
@@ -359,7 +366,7 @@ class RequestReader {
     WireMassCancel w;
     if (!read_mass_cancel(raw, w)) return Taken::refused;
     if (!is_id(w.cl_ord_id) || (w.side && !is_Side(w.side))) return Taken::odd;
-    MassCancel r{member_id_, 0, 0, static_cast<uint8_t>(w.side), w.cl_ord_id};
+    MassCancel r{member_id_, 0, 0, static_cast<uint8_t>(w.side), w.cl_ord_id, w.quotes_only};
     if (!w.account.empty()) {
       r.account_id = accounts_.id(w.account);
       if (!r.account_id) r.account_id = kUnknownId;

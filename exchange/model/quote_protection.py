@@ -1,0 +1,35 @@
+"""Market-maker protection: the settings, their command and its event (R3.8)."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class QuoteProtection(msgspec.Struct, frozen=True, gc=False):
+    """Limits on the executions of an account's quotes within `window_ns`; 0 = no limit.
+
+    Reaching one cancels all its quotes and refuses new ones for `freeze_ns`, or with 0 until the
+    protection is set again. `max_net_qty` counts buys less sells.
+    """
+
+    account_id: int
+    window_ns: int = 0
+    freeze_ns: int = 0
+    max_trades: int = 0
+    max_qty: int = 0
+    max_net_qty: int = 0
+
+
+class SetQuoteProtection(msgspec.Struct, frozen=True, gc=False):
+    """Replace an account's protection, reset its counters and end a freeze."""
+
+    protection: QuoteProtection
+    request_id: str
+    operator: str
+
+
+class QuoteProtectionChanged(msgspec.Struct, frozen=True, gc=False):
+    """The protection was set, or (`frozen_until_ns` above 0) it tripped."""
+
+    frozen_until_ns: int
+    protection: QuoteProtection
