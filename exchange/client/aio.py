@@ -12,9 +12,9 @@ from exchange.client.dark_calls import DarkCalls
 from exchange.client.ledger_calls import LedgerCalls
 from exchange.client.market_data_calls import MarketDataCalls
 from exchange.client.order_calls import OrderCalls
+from exchange.client.product_calls import ProductCalls
 from exchange.client.record_calls import RecordCalls
 from exchange.client.risk_calls import RiskCalls
-from exchange.client.service_calls import ServiceCalls
 
 
 class AsyncClient(
@@ -28,7 +28,7 @@ class AsyncClient(
     RecordCalls,
     LedgerCalls,
     ClusterCalls,
-    ServiceCalls,
+    ProductCalls,
 ):
     """A client of the exchange for asyncio. Arguments: see `exchange.client.caller.Caller`.
 

@@ -156,6 +156,16 @@ class BlockingStream(Generic[Item]):
                 raise
 
 
+def _streaming(
+    method: Callable[Concatenate[AsyncClient, P], ResumingStream[Item]],
+) -> Callable[Concatenate[Client, P], BlockingStream[Item]]:
+    @wraps(method)
+    def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> BlockingStream[Item]:
+        return BlockingStream(self._thread, method(self._client, *args, **kwargs))
+
+    return call
+
+
 class BlockingSession:
     """An order session: `with client.order_session() as session: session.send([...])`."""
 
@@ -340,3 +350,18 @@ class Client:
     dr_status = _blocking(AsyncClient.dr_status)
     test_dr = _blocking(AsyncClient.test_dr)
     promote_dr = _blocking(AsyncClient.promote_dr)
+    quotes = _blocking(AsyncClient.quotes)
+    statistics = _blocking(AsyncClient.statistics)
+    candles = _blocking(AsyncClient.candles)
+    volume_curve = _blocking(AsyncClient.volume_curve)
+    book_orders = _blocking(AsyncClient.book_orders)
+    queue_position = _blocking(AsyncClient.queue_position)
+    indices = _blocking(AsyncClient.indices)
+    define_index = _blocking(AsyncClient.define_index)
+    delete_index = _blocking(AsyncClient.delete_index)
+    market_quality = _blocking(AsyncClient.market_quality)
+    watch_quotes = _streaming(AsyncClient.watch_quotes)
+    watch_statistics = _streaming(AsyncClient.watch_statistics)
+    watch_candles = _streaming(AsyncClient.watch_candles)
+    watch_book_orders = _streaming(AsyncClient.watch_book_orders)
+    watch_indices = _streaming(AsyncClient.watch_indices)

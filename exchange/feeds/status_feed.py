@@ -140,6 +140,10 @@ class StatusFeed:
         """Take over the states of the engine; used once, at start."""
         self._states.load(engine)
 
+    def restore(self, states: list[TradingState]) -> None:
+        """Take over saved states; used once, at start."""
+        self._states.restore(states)
+
     def on_batch(self, batch: EventBatch) -> None:
         """Fold one batch and tell the readers."""
         changed = self._states.on_batch(batch)

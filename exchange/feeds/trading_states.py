@@ -91,6 +91,11 @@ class TradingStates:
             if listed.instrument.status == InstrumentStatus.RETIRED:
                 self._retired.add(instrument_id)
 
+    def restore(self, states: list[TradingState]) -> None:
+        """Take over states that `every` returned."""
+        self._states = {state.instrument_id: state for state in states}
+        self._reopenings = {state.instrument_id: state.reopen_ts_ns for state in states}
+
     def on_batch(self, batch: EventBatch) -> list[TradingState]:
         """Fold one batch; the states that it changed, by instrument."""
         if not batch.kinds & _TELLING.mask:

@@ -109,6 +109,9 @@ def fields(layout: Layout[Any], prefix: str = "") -> Iterator[tuple[str, str]]:
         yield from fields(nested, f"{name}.")
     yield from (pair for pair in pairs if pair[1] == "list")
     yield from (pair for pair in pairs if pair[1] in STRING_MAX)
+    if layout.extension is not None:
+        yield f"{prefix}|", "extension"  # optional, so what follows has no fixed place
+        yield from fields(layout.extension, prefix)
 
 
 def _width(kind: str) -> int:

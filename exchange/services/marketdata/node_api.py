@@ -1,0 +1,113 @@
+"""A node's MarketDataService and ReferenceDataService, answered from a folded market."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import Any, cast
+
+from exchange.api.v1 import common_pb2, reference_data_service_pb2
+from exchange.api.v1 import market_data_service_pb2 as pb
+from exchange.feeds.subscription import HistoryGone
+from exchange.feeds.trades import TRADE_ID_MAX
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.live_reader import HEARTBEAT_S
+from exchange.gateway.services.market_data_servicer import MarketDataServicer
+from exchange.gateway.services.reference_data_servicer import ReferenceDataServicer
+from exchange.gateway.session.order_codec import PythonOrderCodec
+from exchange.gateway.translate.api_enum import api_enum
+from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.page_token import decode_page_token, encode_page_token, page_size
+from exchange.services.marketdata.products import Products
+from exchange.services.marketdata.tape import Print
+
+TRADES_PER_MESSAGE = 1000
+
+
+class _ReadOnlyCore:
+    """The part of `Core` that the public servicers read."""
+
+    node_name = "marketdata"
+    epoch = 0
+
+    def __init__(self, market: Products, cluster_id: str, age_ns: Callable[[], int]) -> None:
+        self.feeds, self.directory, self.cluster_id = market, market.directory, cluster_id
+        self._age_ns = age_ns
+
+    @property
+    def age_ns(self) -> int:
+        return self._age_ns()
+
+    @property
+    def last_seq(self) -> int:
+        return self.feeds.seq
+
+    @property
+    def applied_index(self) -> int:
+        return self.feeds.log_index
+
+    async def query(self, read: Callable[[Any], Any]) -> Any:
+        return read(self.feeds)
+
+
+class _TapeServicer(MarketDataServicer):
+    """Takes trades from the tape, where a node reads its event index."""
+
+    def __init__(self, core: Core, market: Products) -> None:
+        super().__init__(core, PythonOrderCodec(), heartbeat_s=HEARTBEAT_S)
+        self._market = market
+
+    def SubscribeTrades(
+        self, request: pb.SubscribeTradesRequest, call: Call
+    ) -> AsyncIterator[bytes]:
+        market, number = self._market, self._instrument(request.symbol).instrument_id
+
+        def changes(seen: int) -> Iterator[pb.SubscribeTradesResponse]:
+            if not market.state.first_seq <= seen + 1 <= market.seq + 1:
+                raise HistoryGone(seen + 1, market.state.first_seq, market.seq)
+            if prints := market.tape.prints(number, seen, TRADES_PER_MESSAGE):
+                seq = prints[-1].seq if len(prints) == TRADES_PER_MESSAGE else market.seq
+                yield self._trades_response(seq=seq, trades=map(self._trade, prints))
+
+        seen = request.start_seq - 1 if request.start_seq else market.seq
+        return market.broadcast.stream(
+            self._trades_response, "trades", [number], changes, seen=seen
+        )
+
+    async def ListTrades(self, request: pb.ListTradesRequest, call: Call) -> pb.ListTradesResponse:
+        number, size = self._instrument(request.symbol).instrument_id, page_size(request.page_size)
+        before = decode_page_token(request.page_token, request.symbol) or TRADE_ID_MAX
+        found = self._market.tape.newest(number, before, size + 1)
+        answer = pb.ListTradesResponse(
+            header=response_header(self._core), trades=map(self._trade, found[:size])
+        )
+        if len(found) > size:
+            answer.next_page_token = encode_page_token(found[size - 1].trade_id, request.symbol)
+        return answer
+
+    def _trades_response(self, **fields: Any) -> pb.SubscribeTradesResponse:
+        return pb.SubscribeTradesResponse(header=response_header(self._core), **fields)
+
+    def _trade(self, one: Print) -> pb.Trade:
+        trade = pb.Trade(
+            trade_id=one.trade_id,
+            seq=one.seq,
+            symbol=self._market.directory.symbol(one.instrument_id),
+            price=one.price,
+            qty=one.qty,
+            aggressor=api_enum(one.aggressor),
+            book=common_pb2.BOOK_KIND_DARK if one.dark else None,
+            exec_type=api_enum(one.exec_type),
+        )
+        trade.transact_time.FromNanoseconds(one.ts_ns)
+        return trade
+
+
+def node_api(market: Products, cluster_id: str, age_ns: Callable[[], int]) -> list[tuple[Any, Any]]:
+    """Descriptor and servicer of both services."""
+    core = cast("Core", _ReadOnlyCore(market, cluster_id, age_ns))
+    reference = reference_data_service_pb2.DESCRIPTOR.services_by_name["ReferenceDataService"]
+    return [
+        (pb.DESCRIPTOR.services_by_name["MarketDataService"], _TapeServicer(core, market)),
+        (reference, ReferenceDataServicer(core)),
+    ]

@@ -1,0 +1,224 @@
+"""Folds events into quotes, the tape, indices and level 3 updates, without network I/O."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict, deque
+from collections.abc import Sequence
+from decimal import Decimal
+from itertools import groupby
+
+import msgspec
+
+from exchange.engine.port import Engine, InstrumentView
+from exchange.feeds.cadence import Cadence
+from exchange.feeds.order_queues import BookChange, unpack_changes
+from exchange.feeds.public_market import MarketImage, PublicMarket
+from exchange.feeds.read_scheduler import Turns
+from exchange.model.auction_event import IndexChanged
+from exchange.model.batch import EventBatch
+from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.dark import is_dark
+from exchange.model.enums import ExecType, Side
+from exchange.model.event import BboChanged, EventKind, InstrumentChanged, Trade, TradingDayChanged
+from exchange.model.event_columns import rows
+from exchange.model.event_scan import kinds_of
+from exchange.model.price_scale import PriceScale
+from exchange.model.record_store import RecordChanged, StoredRecord
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.services.marketdata import indices
+from exchange.services.marketdata.adjustments import adjustments_in
+from exchange.services.marketdata.broadcast import Broadcast
+from exchange.services.marketdata.indices import Index
+from exchange.services.marketdata.tape import Print, Tape
+
+log = logging.getLogger("lockstep.marketdata")
+
+SHARE = 0.25
+"""Of the process's time, for book streams and again for all other streams."""
+
+AMENDMENTS_KEPT = 4096
+ORDER_UPDATES_KEPT = 50_000
+"""Per followed instrument. A level 3 reader that is further behind gets a new snapshot."""
+
+EXEC_TYPES = {
+    EventKind.TRADE.value: ExecType.TRADE.value,
+    EventKind.TRADE_BUSTED.value: ExecType.TRADE_CANCEL.value,
+    EventKind.TRADE_CORRECTED.value: ExecType.TRADE_CORRECT.value,
+}
+_RARE = kinds_of(InstrumentSplit, RecordChanged, TradingDayChanged, IndexChanged, InstrumentChanged)
+_BBO = ("bid_price", "bid_qty", "ask_price", "ask_qty")
+_PRINT = ("trade_id", "price", "qty", "aggressor", "buy.flags")
+
+
+class Ticker(msgspec.Struct):
+    """One instrument's newest prices.
+
+    Attributes:
+        seq, ts_ns: of the last change; `statistics_seq` leaves out changes of `bbo`.
+        mark: the last price after a corporate action, until the next trade.
+    """
+
+    bbo: tuple[int, ...] = (0, 0, 0, 0)
+    last: tuple[int, int] = (0, 0)
+    seq: int = 0
+    ts_ns: int = 0
+    statistics_seq: int = 0
+    mark: Decimal | None = None
+
+
+class ProductState(msgspec.Struct):
+    """What a checkpoint holds beside the tape. The tape is complete from `first_seq`."""
+
+    image: MarketImage = MarketImage()
+    first_seq: int = 1
+    day_start_ns: int = 0
+    pruned_ns: int = 0
+    tickers: dict[int, Ticker] = {}
+    indices: dict[str, Index] = {}
+
+    @classmethod
+    def of(cls, engine: Engine) -> ProductState:
+        """The state at a snapshot, which has no past trades."""
+        state = cls(MarketImage.of(engine), engine.next_event_seq, engine.now_ns)
+        for view in engine.instruments():
+            last = view.last_price, view.last_qty
+            state.tickers[view.instrument.instrument_id] = Ticker(last=last)
+        for record in engine.records(indices.NAMESPACE, "", 0):
+            state.define(record)
+        return state
+
+    def define(self, record: StoredRecord) -> list[int]:
+        """Take an index definition unless it is outdated; returns its constituents."""
+        try:
+            index = msgspec.json.decode(record.value, type=Index)
+        except msgspec.DecodeError as error:
+            log.warning("ignoring index record %r: %s", record.key, error)
+            return []
+        if index.seq >= self.indices.get(record.key, index).seq:
+            self.indices[record.key] = index
+        return list(index.shares)
+
+
+class Products(PublicMarket):
+    """The public market with everything that is derived from it."""
+
+    def __init__(self, state: ProductState, tape: Tape) -> None:
+        super().__init__(state.image, Cadence(SHARE))
+        self.state, self.tape = state, tape
+        state.image = MarketImage()
+        self.tickers = defaultdict(Ticker, state.tickers)
+        self.cadence, self.turns = Cadence(SHARE), Turns()
+        self.broadcast = Broadcast(self.cadence, lambda: self.seq)
+        self.amendments: deque[Print] = deque(maxlen=AMENDMENTS_KEPT)
+        self.order_updates: dict[int, deque[BookChange]] = {}
+        for instrument in self.directory.instruments():
+            depth = self.books.depth(instrument.instrument_id, 1)
+            bid, ask = (levels[0][:2] if levels else (0, 0) for levels in depth)
+            self.tickers[instrument.instrument_id].bbo = bid + ask
+
+    def saved(self) -> ProductState:
+        """The state to checkpoint."""
+        return msgspec.structs.replace(self.state, image=self.image(), tickers=dict(self.tickers))
+
+    def close(self) -> None:
+        """End all streams."""
+        for feed in (self.books, self.trading_status, self.broadcast):
+            feed.close()
+
+    def fold(self, batches: Sequence[EventBatch]) -> None:
+        """Take the next batches and wake the streams that they concern."""
+        self.turns.give_way()
+        for is_rare, group in groupby(batches, lambda batch: bool(batch.kinds & _RARE.mask)):
+            if is_rare:
+                for batch in group:
+                    self._fold_rare(batch)
+            else:
+                self._fold_trading(list(group))
+
+    def _fold_trading(self, batches: Sequence[EventBatch]) -> None:
+        changes = self.apply(batches)
+        for change in unpack_changes(changes if self.order_updates else b""):
+            if change.reference and change.instrument_id in self.order_updates:
+                self.order_updates[change.instrument_id].append(change)
+                self.broadcast.touch("orders", change.instrument_id)
+        prints, touched = [], set()
+        events = BboChanged, Trade, TradeBusted, TradeCorrected
+        for row in rows(batches, events, "kind", "instrument_id", "seq", "ts_ns", *_BBO, *_PRINT):
+            kind, number, seq, ts_ns = row[:4]
+            ticker = self.tickers[number]
+            ticker.seq, ticker.ts_ns = seq, ts_ns
+            touched.add(number)
+            if kind not in EXEC_TYPES:
+                ticker.bbo = row[4:8]
+                continue
+            trade_id, price, qty, side, flags = row[8:]
+            terms = price, qty, side, is_dark(flags), self._spread_bp(number, price, side)
+            prints.append(Print(number, seq, ts_ns, trade_id, EXEC_TYPES[kind], *terms))
+            ticker.statistics_seq = seq
+        if prints:
+            self.amendments += self.tape.add(prints)
+        for number in {one.instrument_id for one in prints if not one.dark}:
+            self.tickers[number].last, self.tickers[number].mark = self.tape.last(number), None
+        self.broadcast.touch("trades", *{one.instrument_id for one in prints})
+        self.broadcast.touch("quotes", *touched)
+
+    def _spread_bp(self, number: int, price: int, aggressor: int) -> float | None:
+        bid, _, ask, _ = self.tickers[number].bbo
+        instrument = self.directory.instrument(number)
+        base = abs(bid + ask - 2 * instrument.price_offset) if instrument else 0
+        if not (aggressor and base and 0 < bid < ask):
+            return None
+        return (2 * price - bid - ask) / base * (20_000 if aggressor == Side.BUY else -20_000)
+
+    def _fold_rare(self, batch: EventBatch) -> None:
+        state, actions = self.state, adjustments_in(batch)
+        for action in actions:  # first: a split also changes the reference price
+            number = action.instrument_id
+            state.indices = {
+                name: one.after(action, self.mark) for name, one in state.indices.items()
+            }
+            self.tickers[number].mark = indices.times(self.mark(number), action.price)
+            self.tape.adjust(action)
+        self._fold_trading([batch])
+        self._restate(*(action.instrument_id for action in actions))
+        for _, _, event in batch.of_kinds(_RARE):
+            match event:
+                case TradingDayChanged():
+                    state.day_start_ns = self.ts_ns
+                    self._restate(*self.tickers)
+                case InstrumentChanged(instrument=instrument):
+                    self._restate(instrument.instrument_id)
+                case (
+                    InstrumentSplit(instrument_id=number, last_price=price)
+                    | IndexChanged(instrument_id=number, price=price)
+                ):
+                    self.tickers[number].last = price, self.tickers[number].last[1]
+                    self._restate(number)
+                case RecordChanged(record=record) if record.namespace == indices.NAMESPACE:
+                    if event.deleted:
+                        state.indices.pop(record.key, None)
+                    else:
+                        self._restate(*state.define(record))
+
+    def _restate(self, *numbers: int) -> None:
+        for number in numbers:
+            ticker = self.tickers[number]
+            ticker.seq, ticker.statistics_seq, ticker.ts_ns = self.seq, self.seq, self.ts_ns
+        self.broadcast.touch("trades", *numbers)
+        self.broadcast.touch("quotes", *numbers)
+
+    def mark(self, number: int) -> Decimal:
+        """The displayed price for indices: the last trade, else the reference price, else 0."""
+        instrument, ticker = self.directory.instrument(number), self.tickers[number]
+        if instrument is None or not (units := ticker.last[0] or instrument.reference_price):
+            return Decimal(0)
+        return ticker.mark or PriceScale.of(instrument).decimal(units)
+
+    def instrument(self, instrument_id: int) -> InstrumentView | None:
+        """As `Engine.instrument`."""
+        found = self.directory.instrument(instrument_id)
+        if found is None:
+            return None
+        last = self.tickers[instrument_id].last
+        return InstrumentView(found, self.directory.phase(instrument_id), *last)

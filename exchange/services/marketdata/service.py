@@ -1,0 +1,114 @@
+"""The `marketdata` service."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import closing
+from typing import Annotated
+
+import msgspec
+from prometheus_client import Gauge
+
+from exchange.services.marketdata.candles import DAY
+from exchange.services.marketdata.live import LiveServicer
+from exchange.services.marketdata.local_cache import LocalCache
+from exchange.services.marketdata.node_api import node_api
+from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.quality import QualityConfig, measure
+from exchange.services.marketdata.servicer import DESCRIPTOR
+from exchange.services.marketdata.starting import DIVERGED, follow, obstacle
+from exchange.services.marketdata.tape import SCHEMA, Tape
+from exchange.services.runtime import Context, Service
+
+LINGER_MS = 5
+QUALITY_S = 5.0
+PRUNE_S = 60.0
+BREACHES_SHOWN = 5
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The market-data service.
+
+    Attributes:
+        tape_days: how long single trades and candles below a minute are kept.
+        quality: how market quality is measured.
+    """
+
+    tape_days: Annotated[int, msgspec.Meta(ge=1, le=3650)] = 8
+    quality: QualityConfig = msgspec.field(default_factory=QualityConfig)
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Follow the events, and serve once they have been caught up with."""
+    with closing(LocalCache(ctx.data_dir / "tape.sqlite", SCHEMA)) as cache:
+        market = Products(await _starting_state(ctx, cache), Tape(cache.db))
+        servicer = LiveServicer(ctx, market, ctx.config.quality)
+        ctx.spawn(_serve(ctx, market, servicer))
+        with closing(market):
+            async for page in follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS):
+                market.fold(page.batches)
+                servicer.on_page()
+
+
+async def _starting_state(ctx: Context[Config], cache: LocalCache) -> ProductState:
+    state = cache.load(ProductState) or ProductState()
+    why = await obstacle(ctx, state.image)
+    if why == DIVERGED:
+        cache.clear()
+        return await _starting_state(ctx, cache)
+    if not why:
+        return state
+    engine, position = await ctx.snapshot()
+    if state.image.seq:
+        ctx.alarm("gap", f"candles lack events {state.image.seq + 1} to {position.seq}: pruned")
+    return await asyncio.to_thread(ProductState.of, engine)
+
+
+async def _serve(ctx: Context[Config], market: Products, servicer: LiveServicer) -> None:
+    await servicer.catch_up()
+    await ctx.serve_grpc((DESCRIPTOR, servicer), *node_api(market, ctx.cluster_id, servicer.age_ns))
+    ctx.spawn(servicer.publish_indices())
+    ctx.spawn(_watch_quality(ctx, market))
+    ctx.ready()
+    state = market.state
+    while True:
+        await asyncio.sleep(PRUNE_S)
+        before_ns = market.ts_ns - ctx.config.tape_days * DAY
+        for number in list(market.tickers):
+            async with market.turns.slice():
+                if dropped := market.tape.prune(number, before_ns):
+                    state.first_seq, state.pruned_ns = max(state.first_seq, dropped + 1), before_ns
+
+
+async def _watch_quality(ctx: Context[Config], market: Products) -> None:
+    gauge = Gauge(
+        "lockstep_market_quality",
+        "Liquidity measures.",
+        ("symbol", "measure"),
+        registry=ctx.metrics,
+    )
+    while True:
+        listed, config = market.directory.instruments(), ctx.config.quality
+        found = await market.turns.read(
+            measure(market, one, config, time.time_ns()) for one in listed
+        )
+        gauge.clear()
+        for one in found:
+            for field, value in one.ListFields():
+                if isinstance(value, float):
+                    gauge.labels(one.symbol, field.name).set(value)
+        texts = [
+            f"{one.symbol} breaches {', '.join(one.breaches)}" for one in found if one.breaches
+        ]
+        unknown = config.thresholds.keys() - {"*", *(one.symbol for one in listed)}
+        texts += [f"thresholds name {symbol!r}, which is not listed" for symbol in sorted(unknown)]
+        if len(texts) > BREACHES_SHOWN:
+            texts[BREACHES_SHOWN:] = ["more in `exctl quality`"]
+        ctx.alarm("quality", "; ".join(texts))
+        await asyncio.sleep(QUALITY_S)
+
+
+SERVICE = Service(
+    run, Config, summary="quotes, candles, level 3, indices and market quality", default=True
+)

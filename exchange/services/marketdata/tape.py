@@ -1,0 +1,209 @@
+"""Trades and their candles of a second, a minute and an hour. Other periods merge these."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+from itertools import groupby
+from typing import NamedTuple
+
+import msgspec
+
+from exchange.model.enums import ExecType
+from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.services.marketdata.adjustments import Adjustment, adjusted
+from exchange.services.marketdata.candles import HOUR, MINUTE, SECOND, Bar, Tick, bar_of, merged
+
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS prints (
+    instrument, seq, ts_ns, trade_id, exec_type, price, qty, aggressor, dark,
+    PRIMARY KEY (instrument, seq)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS trades (
+    instrument, seq, ts_ns, trade_id, exec_type, price, qty, aggressor, dark, spread,
+    PRIMARY KEY (instrument, trade_id)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS bars (
+    instrument, width, start_ns, bar, PRIMARY KEY (instrument, width, start_ns)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS adjustments (instrument, last_trade_id, price, qty);
+"""
+"""`prints` is the stream as published; `trades` has each trade as it stands now."""
+
+_FINER = {SECOND: 0, MINUTE: SECOND, HOUR: MINUTE}
+_TRADE, _BUST = ExecType.TRADE.value, ExecType.TRADE_CANCEL.value
+_decode = msgspec.json.Decoder(Bar).decode
+
+
+class Print(NamedTuple):
+    """A trade, bust or correction."""
+
+    instrument_id: int
+    seq: int
+    ts_ns: int
+    trade_id: int
+    exec_type: int
+    price: int
+    qty: int
+    aggressor: int
+    dark: int
+    spread_bp: float | None = None
+
+
+class Tape:
+    """The trades of all instruments."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._db = db
+
+    def add(self, prints: Sequence[Print]) -> list[Print]:
+        """Record prints and update the candles. Returns amendments, with their trades' times."""
+        trades = [one for one in prints if one.exec_type == _TRADE]
+        db = self._db
+        db.executemany("INSERT INTO prints VALUES (?,?,?,?,?,?,?,?,?)", (p[:-1] for p in prints))
+        db.executemany("INSERT INTO trades VALUES (?,?,?,?,?,?,?,?,?,?)", trades)
+        seconds: defaultdict[tuple[int, int], list[Tick]] = defaultdict(list)
+        for number, _, ts_ns, trade_id, _, price, qty, side, dark, spread in trades:
+            if not dark:
+                seconds[number, ts_ns - ts_ns % SECOND].append((trade_id, price, qty, side, spread))
+        for (number, second), ticks in seconds.items():
+            new = bar_of(second, ticks)
+            for width in _FINER:
+                start = second - second % width
+                known = self.bars(number, width, start, start + 1)
+                self._put(number, width, merged(start, [*known, new]))
+        return [found for one in prints if one.exec_type != _TRADE and (found := self._amend(one))]
+
+    def _amend(self, change: Print) -> Print | None:
+        number = change.instrument_id
+        found = self.newest(number, change.trade_id + 1, 1)
+        if not found or found[0].trade_id != change.trade_id:
+            return None  # the trade is older than the tape
+        self._db.execute(
+            "UPDATE trades SET exec_type = ?, price = ?, qty = ?, spread = NULL "
+            "WHERE instrument = ? AND trade_id = ?",
+            (change.exec_type, change.price, change.qty, number, change.trade_id),
+        )
+        ts_ns = found[0].ts_ns
+        for width in _FINER:
+            start = ts_ns - ts_ns % width
+            for bar in list(self.bars(number, width, start, start + 1)):
+                self._put(number, width, merged(start, self._parts(number, width, bar)))
+        return change._replace(ts_ns=ts_ns)
+
+    def _put(self, number: int, width: int, bar: Bar) -> None:
+        key = number, width, bar.start_ns
+        if bar.trade_count:
+            self._db.execute("REPLACE INTO bars VALUES (?,?,?,?)", (*key, msgspec.json.encode(bar)))
+        else:
+            self._db.execute("DELETE FROM bars WHERE (instrument, width, start_ns) = (?,?,?)", key)
+
+    def _parts(self, number: int, width: int, bar: Bar) -> list[Bar]:
+        """The next finer bars of a bar; those of a second are its single trades."""
+        if width > SECOND:
+            return list(self.bars(number, _FINER[width], bar.start_ns, bar.start_ns + width))
+        rows = self._db.execute(
+            "SELECT ts_ns, trade_id, price, qty, aggressor, spread FROM trades WHERE instrument = ?"
+            " AND trade_id BETWEEN ? AND ? AND NOT dark AND exec_type != ? ORDER BY trade_id",
+            (number, bar.first_trade_id, bar.last_trade_id, _BUST),
+        )
+        return [bar_of(row[0], [row[1:]]) for row in rows]
+
+    def bars(
+        self, number: int, width: int, start: int, end: int, *, backwards: bool = False
+    ) -> Iterator[Bar]:
+        """The stored bars of one width that start in a half-open range."""
+        query = (
+            "SELECT bar FROM bars WHERE instrument = ? AND width = ? AND start_ns >= ? "
+            "AND start_ns < ? ORDER BY start_ns"
+        )
+        bounds = min(start, TIMESTAMP_MAX_NS), min(end, TIMESTAMP_MAX_NS)
+        rows = self._db.execute(query + " DESC" * backwards, (number, width, *bounds))
+        return (_decode(bar) for (bar,) in rows)
+
+    def candles(
+        self,
+        number: int,
+        interval: int,
+        start: int,
+        end: int,
+        *,
+        backwards: bool = False,
+        adjust: bool = False,
+    ) -> Iterator[Bar]:
+        """The whole candles of any interval that overlap a half-open range."""
+        width = max(width for width in _FINER if not interval % width)
+        start, end = start - start % interval, end + -end % interval
+        bars = self.bars(number, width, start, end, backwards=backwards)
+        query = "SELECT last_trade_id, price, qty FROM adjustments WHERE instrument = ?"
+        factors = list(self._db.execute(query, (number,))) if adjust else []
+        if factors:
+            bars = (self._adjusted(number, width, bar, factors) for bar in bars)
+        for bucket, group in groupby(bars, lambda bar: bar.start_ns // interval):
+            yield merged(bucket * interval, sorted(group))
+
+    def _adjusted(self, number: int, width: int, bar: Bar, by: list[tuple[int, str, str]]) -> Bar:
+        straddles = any(bar.first_trade_id <= last < bar.last_trade_id for last, _, _ in by)
+        if straddles and (parts := self._parts(number, width, bar)):
+            return merged(
+                bar.start_ns, (self._adjusted(number, _FINER[width], p, by) for p in parts)
+            )
+        price = qty = Fraction(1)
+        for last, price_factor, qty_factor in by:
+            if bar.last_trade_id <= last:
+                price, qty = price * Fraction(price_factor), qty * Fraction(qty_factor)
+        return adjusted(bar, price, qty)
+
+    def adjust(self, adjustment: Adjustment) -> None:
+        """Record factors for all trades so far."""
+        number = adjustment.instrument_id
+        if bar := next(self.bars(number, HOUR, 0, TIMESTAMP_MAX_NS, backwards=True), None):
+            row = number, bar.last_trade_id, str(adjustment.price), str(adjustment.qty)
+            self._db.execute("INSERT INTO adjustments VALUES (?,?,?,?)", row)
+
+    def since(self, number: int, start: int) -> Bar:
+        """One bar for all trades from a time on."""
+        bars: list[Bar] = []
+        end = TIMESTAMP_MAX_NS
+        for width in reversed(_FINER):
+            bars[:0] = self.bars(number, width, start, end)
+            end = start + -start % width
+        for bar in self.bars(number, SECOND, start - start % SECOND, start):
+            bars[:0] = [one for one in self._parts(number, SECOND, bar) if one.start_ns >= start]
+        return merged(start, bars)
+
+    def last(self, number: int) -> tuple[int, int]:
+        """Price and quantity of the newest lit trade that stands; zeros if there is none."""
+        row = self._db.execute(
+            "SELECT price, qty FROM trades WHERE instrument = ? AND NOT dark AND exec_type != ? "
+            "ORDER BY trade_id DESC LIMIT 1",
+            (number, _BUST),
+        ).fetchone()
+        return row or (0, 0)
+
+    def newest(self, number: int, before_trade_id: int, limit: int) -> list[Print]:
+        """Trades as they stand now, newest first."""
+        query = "SELECT * FROM trades WHERE instrument = ? AND trade_id < ? ORDER BY 4 DESC LIMIT ?"
+        before = min(before_trade_id, TIMESTAMP_MAX_NS)
+        return [Print(*row) for row in self._db.execute(query, (number, before, limit))]
+
+    def prints(self, number: int, after_seq: int, limit: int) -> list[Print]:
+        """Prints as they were published, oldest first."""
+        query = "SELECT * FROM prints WHERE instrument = ? AND seq > ? ORDER BY seq LIMIT ?"
+        return [Print(*row) for row in self._db.execute(query, (number, after_seq, limit))]
+
+    def prune(self, number: int, before_ns: int) -> int:
+        """Drop old trades and one-second bars. Returns the newest sequence number dropped, or 0."""
+        run = self._db.execute
+        before_ns -= before_ns % MINUTE
+        seq = trade_id = 0
+        query = "SELECT seq, trade_id, ts_ns FROM prints WHERE instrument = ? ORDER BY seq"
+        for row in run(query, (number,)):
+            if row[2] >= before_ns:
+                break
+            seq, trade_id = row[0], max(trade_id, row[1])
+        if seq:
+            run("DELETE FROM prints WHERE instrument = ? AND seq <= ?", (number, seq))
+            run("DELETE FROM trades WHERE instrument = ? AND trade_id <= ?", (number, trade_id))
+            query = "DELETE FROM bars WHERE instrument = ? AND width = ? AND start_ns < ?"
+            run(query, (number, SECOND, before_ns))
+        return seq
