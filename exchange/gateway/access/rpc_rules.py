@@ -38,8 +38,8 @@ RULES: dict[str, dict[P, str]] = {
         P.EVENTS_READ: "SubscribeEvents",
         P.AUDIT_READ: "SubscribeAccessEvents",
     },
-    "HistoryService": {
-        P.AUDIT_READ: "ListHistoryFiles ReadHistoryFile",
+    "HistoryService": {  # tables that name members also need AUDIT_READ
+        P.PUBLIC: "ListHistoryFiles ReadHistoryFile",
     },
     "FixService": {
         P.VENUE_READ: "ListFixSessions GetFixLog",
@@ -56,7 +56,7 @@ RULES: dict[str, dict[P, str]] = {
         P.PUBLIC: "GetQuotes SubscribeQuotes GetStatistics SubscribeStatistics GetCandles "
         "SubscribeCandles GetVolumeCurve GetBookOrders SubscribeBookOrders GetIndices "
         "SubscribeIndices GetMarketQuality",
-        P.MEMBER_READ: "GetQueuePosition",
+        P.ACCOUNT_READ: "GetQueuePosition",
         P.MARKET_CONTROL: "DefineIndex DeleteIndex",
     },
     "OrderService": {

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 from prometheus_client import CollectorRegistry
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.client import AsyncClient
+from exchange.client import AsyncClient, SeqNotAvailableError
 from exchange.client.events import EventCursor, Page, Position
 from exchange.config.address import join_address
 from exchange.engine.port import Engine
@@ -25,6 +25,7 @@ from exchange.gateway.access.key_auth import Delegation
 from exchange.gateway.access.principal import NOBODY, Principal
 from exchange.gateway.access.tls_context import server_context
 from exchange.model.event_scan import Kinds
+from exchange.services.history.backfill import stored_pages
 from exchange.services.runtime import listeners
 from exchange.services.runtime.access_events import read_access_events
 from exchange.services.runtime.authentication import Authentication, Verifier
@@ -168,6 +169,8 @@ class Context(Generic[C]):
     ) -> AsyncGenerator[Page, None]:
         """Every batch after a position, once and in order, through failovers and outages.
 
+        Events that the nodes have pruned come from the history service, if it has them.
+
         Args:
             after: 0 starts at the first event.
             kinds: skip batches without an event of these kinds.
@@ -180,7 +183,7 @@ class Context(Generic[C]):
         cursor, reference = EventCursor(after, kinds, linger_ms), self._shared.reference
         self._progress[cursor] = cursor.position.seq
         try:
-            async with aclosing(self._link.pages(cursor, prefer)) as pages:
+            async with aclosing(self._pages(cursor, kinds, prefer)) as pages:
                 async for page in pages:
                     for batch in page.batches:
                         is_ahead = batch.head.last_seq > reference.position.seq
@@ -190,6 +193,24 @@ class Context(Generic[C]):
                     self._progress[cursor] = page.position.seq
         finally:
             del self._progress[cursor]
+
+    async def _pages(
+        self, cursor: EventCursor, kinds: Kinds | None, prefer: str
+    ) -> AsyncGenerator[Page, None]:
+        while True:
+            try:
+                async with aclosing(self._link.pages(cursor, prefer)) as pages:
+                    async for page in pages:
+                        yield page
+            except SeqNotAvailableError:
+                pruned = cursor.position
+                if self.name != "history":
+                    async with aclosing(stored_pages(self.reader, pruned, kinds)) as pages:
+                        async for page in pages:
+                            cursor.position = page.position
+                            yield page
+                if cursor.position == pruned:
+                    raise
 
     def stored(self, position: Position | int) -> None:
         """Report that results up to here are durable. Retention keeps the later events."""

@@ -1,0 +1,173 @@
+"""The `history` service: follows the events into Parquet and hands out the files."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import TYPE_CHECKING, Annotated, Any, TypeVar
+
+import msgspec
+
+from exchange.api.v1 import history_service_pb2 as pb
+from exchange.errors import ClientFault, OperatorFault
+from exchange.feeds.public_market import MarketImage
+from exchange.gateway.call import Call
+from exchange.services.history.files import NAME, PUBLIC_TABLES, TABLES, Store, open_store
+from exchange.services.marketdata.starting import DIVERGED, obstacle
+from exchange.services.runtime import Context, Permission, Position, Service, require
+
+if TYPE_CHECKING:
+    from exchange.services.history.writer import HistoryWriter
+
+T = TypeVar("T")
+
+LINGER_MS = 200
+RETRY_S = 2.0
+FRESH_S = 5.0
+"""How long a reader waits for the newest events to be written."""
+
+NAMES_PER_PAGE = 5000
+PART_BYTES = 1 << 20
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The history service.
+
+    Attributes:
+        store: a directory or s3://BUCKET/PREFIX; "" = the service's data directory.
+        s3_endpoint: URL of an S3 server other than AWS.
+        flush_s: seconds between writes of the open segment.
+    """
+
+    store: str = ""
+    s3_endpoint: str = ""
+    flush_s: Annotated[float, msgspec.Meta(ge=0.01, le=3600)] = 30.0
+
+
+def _open_writer(store: Store) -> HistoryWriter:
+    from exchange.services.history.writer import HistoryWriter
+
+    return HistoryWriter(store)
+
+
+class History:
+    """The running service, and its HistoryService."""
+
+    def __init__(self, ctx: Context[Config]) -> None:
+        self._ctx = ctx
+        place = ctx.config.store or str(ctx.data_dir.absolute())
+        self._store = open_store(place, ctx.config.s3_endpoint, ctx.path)
+        self._thread = ThreadPoolExecutor(1, "history")
+        ctx.cleanup.push_async_callback(asyncio.to_thread, self._thread.shutdown)
+        self._wanted, self._stored_seq = asyncio.Event(), 0
+
+    async def run(self) -> None:
+        """Serve the files and write new ones, until cancelled."""
+        ctx = self._ctx
+        await ctx.serve_grpc(pb.DESCRIPTOR.services_by_name["HistoryService"], self)
+        ctx.ready()
+        writer = await self._persist(_open_writer, self._store)
+        why = await obstacle(ctx, MarketImage(writer.market.seq, writer.market.ts_ns))
+        if why == DIVERGED:
+            raise OperatorFault(
+                "the stored history does not match this market's log, which was replaced or "
+                "restored; move the history away or set history.store to a new place"
+            )
+        if why:
+            engine, position = await ctx.snapshot()
+            if writer.market.seq:
+                ctx.alarm("gap", f"events {writer.market.seq + 1} to {position.seq} were pruned")
+            await self._persist(writer.skip_to, await asyncio.to_thread(MarketImage.of, engine))
+            del engine
+        ctx.spawn(self._keep_flushing(writer))
+        start = Position(writer.market.seq, writer.market.ts_ns)
+        async for page in ctx.events(start, linger_ms=LINGER_MS):
+            if page.batches:
+                await self._persist(writer.add, page.batches)
+
+    async def _keep_flushing(self, writer: HistoryWriter) -> None:
+        while True:
+            self._ctx.stored(writer.stored_seq)
+            self._stored_seq = writer.stored_seq
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._ctx.config.flush_s):
+                    await self._wanted.wait()
+            await self._persist(writer.flush)
+            self._ctx.alarm("store", "")
+            self._wanted.clear()
+
+    async def _persist(self, work: Callable[..., T], *args: Any) -> T:
+        while True:
+            try:
+                return await asyncio.get_running_loop().run_in_executor(self._thread, work, *args)
+            except OSError as error:
+                self._ctx.alarm("store", f"cannot store history, retrying: {error}")
+                self._wanted.set()
+                await asyncio.sleep(RETRY_S)
+
+    async def ListHistoryFiles(
+        self, request: pb.ListHistoryFilesRequest, call: Call
+    ) -> pb.ListHistoryFilesResponse:
+        """A page of file names."""
+        _authorize(request.table, call)
+        if not request.after and self._ctx.connected:
+            await self._freshen()
+        names = await _served(self._store.names, request.table)
+        rest = [name for name in names if name > request.after]
+        return pb.ListHistoryFilesResponse(
+            names=rest[:NAMES_PER_PAGE], more=len(rest) > NAMES_PER_PAGE
+        )
+
+    async def _freshen(self) -> None:
+        with suppress(TimeoutError):  # what is stored stays readable while writing lags or fails
+            async with asyncio.timeout(FRESH_S):
+                seq = (await self._ctx.client.status()).last_seq
+                while self._stored_seq < seq:
+                    if (self._ctx.seq or 0) >= seq:
+                        self._wanted.set()
+                    await asyncio.sleep(LINGER_MS / 4000)
+
+    async def ReadHistoryFile(
+        self, request: pb.ReadHistoryFileRequest, call: Call
+    ) -> AsyncIterator[pb.ReadHistoryFileResponse]:
+        """A file in parts."""
+        if not (match := NAME.fullmatch(request.name)):
+            raise ClientFault("NOT_FOUND", f"{request.name!r} is not a history file", field="name")
+        _authorize(match[1], call)
+        data = await _served(self._store.read, request.name)
+        for at in range(0, len(data), PART_BYTES):
+            yield pb.ReadHistoryFileResponse(data=data[at : at + PART_BYTES])
+
+
+def _authorize(table: str, call: Call) -> None:
+    if table not in TABLES:
+        raise ClientFault("NOT_FOUND", f"there is no table {table!r}; choose {', '.join(TABLES)}")
+    if table not in PUBLIC_TABLES:
+        require(call.principal, Permission.AUDIT_READ)
+
+
+async def _served(read: Callable[[str], T], name: str) -> T:
+    try:
+        return await asyncio.to_thread(read, name)
+    except OSError as error:
+        why = error.strerror or "the store refused or did not answer"
+        raise ClientFault("FAILED_PRECONDITION", f"cannot read {name}: {why}") from error
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Run the service; a configured store may be shared, so only one copy writes to it."""
+    if ctx.config.store:
+        await ctx.lease()
+    await History(ctx).run()
+
+
+SERVICE = Service(
+    run,
+    Config,
+    summary="orders, trades, quotes and candles in Parquet",
+    default=True,
+    extra="data",
+    needs=("pyarrow",),
+)

@@ -1,0 +1,119 @@
+"""Writes history in segments, one file per table.
+
+The open segment is replaced as it grows, so a quiet market leaves few files. Its events are written
+first and are the only checkpoint: after a crash the other tables are derived from them again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+import pyarrow as pa
+
+from exchange.feeds.public_market import MarketImage, PublicMarket
+from exchange.model.batch import EventBatch
+from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.services.history import tables
+from exchange.services.history.archive import Archive, read_table
+from exchange.services.history.files import Store, file_name, seq_of, time_of
+from exchange.services.marketdata.adjustments import Adjustment, adjustments_in
+from exchange.services.marketdata.candles import DAY, MINUTE
+
+SEGMENT_BYTES = 16 << 20
+SEGMENT_NS = 15 * MINUTE
+IMAGE_EVENTS = 2_000_000
+"""Events between images, which bound the work of a restart and of `book --at`."""
+
+
+class HistoryWriter:
+    """Continues the history in a store. One thread at a time.
+
+    A call that fails with OSError can be repeated.
+
+    Attributes:
+        stored_seq: every table is durable up to this event.
+    """
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        archive = Archive(store)
+        self.market = PublicMarket(archive.image(TIMESTAMP_MAX_NS))
+        self._image_seq = self.stored_seq = self.market.seq
+        self._open_segment()
+        for batches in archive.after(self.market.seq):
+            self._open_segment()
+            for batch in batches:
+                self._take(batch)
+
+    def skip_to(self, image: MarketImage) -> None:
+        """Continue from a snapshot, because the events before it are gone."""
+        self.flush()
+        self._write_image(image)
+        self.market, self.stored_seq = PublicMarket(image), image.seq
+        self._open_segment()
+
+    def add(self, batches: Sequence[EventBatch]) -> None:
+        """Take the next batches, writing the segments that they complete."""
+        for batch in batches:
+            if batch.head.last_seq <= self.market.seq:
+                continue
+            if self._batches and self._is_complete(batch.head.ts_ns):
+                self.flush()
+                if self.market.seq - self._image_seq >= IMAGE_EVENTS:
+                    self._write_image(self.market.image())
+                self._open_segment()
+            self._take(batch)
+
+    def flush(self) -> None:
+        """Write the open segment."""
+        if self.stored_seq == self.market.seq:
+            return
+        start = self._batches[0].head.first_seq, self._batches[0].head.ts_ns
+        self._write("events", start, tables.events_table(self._batches))
+        amendments = tables.amendments_in(self._batches)
+        made = tables.products(self._batches, self._adjustments, self.market.directory)
+        for name, table in made.items():
+            is_emptied = bool(amendments) and name in ("trades", "candles")
+            if table.num_rows or is_emptied or start[0] == 1:
+                self._write(name, start, table)
+        if amendments != self._applied:
+            self._amend_earlier(amendments, start[0])
+        self._applied, self.stored_seq = amendments, self.market.seq
+
+    def _amend_earlier(self, amendments: tables.Amendments, before_seq: int) -> None:
+        for name in reversed(self._store.names("trades")):
+            if seq_of(name) >= before_seq:
+                continue
+            trades = read_table(self._store, name)
+            changed, start = tables.amended(trades, amendments), (seq_of(name), time_of(name))
+            if changed != trades:  # candles first: unchanged trades make a retry write both
+                self._write("candles", start, tables.candles_table(changed))
+                self._write("trades", start, changed)
+            if trades.num_rows and trades["trade_id"][0].as_py() <= min(amendments):
+                return
+
+    def _is_complete(self, next_ns: int) -> bool:
+        begun_ns = self._batches[0].head.ts_ns
+        is_old = next_ns - begun_ns >= SEGMENT_NS or next_ns // DAY != begun_ns // DAY
+        return is_old or self._bytes >= SEGMENT_BYTES
+
+    def _open_segment(self) -> None:
+        self._batches: list[EventBatch] = []
+        self._adjustments: list[Adjustment] = []
+        self._applied: tables.Amendments = {}
+        self._bytes = 0
+
+    def _take(self, batch: EventBatch) -> None:
+        self.market.apply([batch])
+        self._adjustments += adjustments_in(batch)
+        self._batches.append(EventBatch(batch.raw))  # without what folding has cached on it
+        self._bytes += len(batch.raw)
+
+    def _write_image(self, image: MarketImage) -> None:
+        data = pa.array([msgspec.json.encode(image)], pa.large_binary())
+        self._write("images", (image.seq, image.ts_ns), pa.table({"data": data}))
+        self._image_seq = image.seq
+
+    def _write(self, name: str, start: tuple[int, int], table: pa.Table) -> None:
+        self._store.write(file_name(name, *start), tables.to_parquet(table))
