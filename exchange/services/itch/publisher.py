@@ -1,0 +1,157 @@
+"""The sockets and the event loop of one line."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import socket
+from contextlib import closing
+
+import msgspec
+from prometheus_client import Counter, Gauge
+
+from exchange.errors import OperatorFault
+from exchange.feeds.public_market import MarketImage
+from exchange.services.itch.fec import GROUP, Fec
+from exchange.services.itch.feed import ItchFeed
+from exchange.services.itch.limits import refusal
+from exchange.services.itch.message_log import SCHEMA, MessageLog
+from exchange.services.itch.recovery import Retransmitter, SoupServer, Sources
+from exchange.services.itch.service import Config
+from exchange.services.marketdata.local_cache import LocalCache
+from exchange.services.marketdata.starting import follow, obstacle
+from exchange.services.runtime import Context
+
+HEARTBEAT_S = 1.0
+REPLAY_PORT, SNAPSHOT_PORT = 26400, 26401
+
+
+class _Saved(msgspec.Struct):
+    session: str
+    symbols: list[str]
+    image: MarketImage
+
+
+async def publish(ctx: Context[Config]) -> None:
+    """Run the line until cancelled."""
+    cache = ctx.cleanup.enter_context(closing(LocalCache(ctx.data_dir / "feed.sqlite", SCHEMA)))
+    saved = await _session(ctx, cache)
+    feed = ItchFeed(saved.image, set(saved.symbols))
+    messages = MessageLog(cache.db, saved.session, ctx.config.retained_messages)
+    if messages.next_sequence == 1:
+        messages.append(feed.snapshot())
+    line, market = _Line(ctx, feed, messages), feed.market
+    live_from, is_live = (await ctx.client.status()).last_seq, False
+
+    def state() -> _Saved:
+        return _Saved(saved.session, saved.symbols, market.image())
+
+    async for page in follow(ctx, market, cache, state, prefer=ctx.config.source):
+        packets = messages.append(b"".join(map(feed.apply, page.batches)))
+        if is_live:
+            await line.send(packets)
+        elif is_live := market.seq >= live_from:  # the backlog is for recovery, not for multicast
+            await line.open()
+
+
+async def _session(ctx: Context[Config], cache: LocalCache) -> _Saved:
+    """Lines that start at the same event with the same symbols arrive at the same session."""
+    saved, symbols = cache.load(_Saved), sorted(set(ctx.config.symbols))
+    if saved and saved.symbols == symbols and not await obstacle(ctx, saved.image):
+        return saved
+    image = MarketImage()
+    if await obstacle(ctx, image):
+        image = await asyncio.to_thread(MarketImage.of, (await ctx.snapshot())[0])
+    replaced = saved.session if saved and saved.symbols == symbols else ""
+    identity = msgspec.json.encode([ctx.cluster_id, image.seq, symbols, replaced])
+    cache.clear()
+    return _Saved(hashlib.sha256(identity).hexdigest()[:10].upper(), symbols, image)
+
+
+class _Line:
+    def __init__(self, ctx: Context[Config], feed: ItchFeed, messages: MessageLog) -> None:
+        self._ctx, self._feed, self._messages = ctx, feed, messages
+        self._fec = Fec() if ctx.config.fec else None
+
+    async def open(self) -> None:
+        ctx, config = self._ctx, self._ctx.config
+        sources = Sources(config.allowed_sources, config.requests_per_s)
+        replay = SoupServer(self._messages, sources, None)
+        snapshots = SoupServer(self._messages, sources, self._feed.snapshot)
+        first = await self._serve("itch-replay", replay, config.replay_listen, REPLAY_PORT)
+        second = await self._serve(
+            "itch-snapshot", snapshots, config.snapshot_listen, SNAPSHOT_PORT
+        )
+        self._data = config.group, config.port or first
+        self._parity = config.group, config.fec_port or second
+        local = config.interface, config.retransmit_port or first
+        requests = Counter(
+            "lockstep_itch_requests", "Retransmission requests.", ("outcome",), registry=ctx.metrics
+        )
+        protocol = Retransmitter(self._messages, sources, lambda how: requests.labels(how).inc())
+        try:
+            loop = asyncio.get_running_loop()
+            listener, _ = await loop.create_datagram_endpoint(lambda: protocol, local_addr=local)
+        except OSError as error:
+            raise OperatorFault(
+                f"cannot use UDP {local[0]}:{local[1]}; change itch.interface or "
+                f"itch.retransmit_port: {error}"
+            ) from error
+        ctx.cleanup.callback(listener.abort)
+        self._socket = out = ctx.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        out.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(local[0]))
+        out.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, config.ttl)
+        out.bind((config.interface, 0))
+        ctx.publish("itch", "{}:{}".format(*self._data))
+        ctx.publish("itch-retransmit", "{}:{}".format(*local))
+        if self._fec:
+            ctx.publish("itch-fec", "{}:{}".format(*self._parity))
+        ctx.spawn(self._beat())
+        ctx.ready()
+
+    async def _serve(self, name: str, server: SoupServer, address: str, usual_port: int) -> int:
+        ctx = self._ctx
+
+        def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            ctx.spawn(server.serve(reader, writer))
+
+        listener = ctx.listen(address, usual_port)
+        ctx.publish(name, ctx.address_of(listener))
+        port: int = listener.getsockname()[1]
+        ctx.cleanup.callback(
+            (await asyncio.start_server(connected, sock=listener, ssl=ctx.tls())).close
+        )
+        return port
+
+    async def send(self, packets: list[bytes]) -> None:
+        for at in range(0, len(packets), GROUP):
+            self._multicast(group := packets[at : at + GROUP], self._data)
+            if self._fec:
+                self._multicast(self._fec.parity(group), self._parity)
+            await asyncio.sleep(0)
+
+    def _multicast(self, packets: list[bytes], to: tuple[str, int]) -> None:
+        try:
+            for packet in packets:
+                self._socket.sendto(packet, to)
+            self._ctx.alarm("multicast", "")
+        except OSError as error:
+            self._ctx.alarm("multicast", f"cannot send to {to[0]}: {error}")
+
+    async def _beat(self) -> None:
+        ctx, feed, messages = self._ctx, self._feed, self._messages
+        gauge = Gauge("lockstep_itch_sequence", "Next sequence number.", registry=ctx.metrics)
+        while True:
+            if ctx.connected:
+                self._multicast([messages.header(messages.next_sequence)], self._data)
+            gauge.set(messages.next_sequence)
+            texts = [
+                f"{one.symbol} is off the feed while it has an order that ITCH cannot hold"
+                for one in feed.suspended.values()
+            ]
+            for symbol in ctx.config.symbols:
+                one = feed.market.directory.instrument_by_symbol(symbol)
+                if why := refusal(one.instrument_id, one) if one else "it is not listed":
+                    texts.append(f"{symbol} is refused: {why}")
+            ctx.alarm("format", "; ".join(texts[:5]))
+            await asyncio.sleep(HEARTBEAT_S)
