@@ -1,0 +1,100 @@
+"""Events as Kafka records: JSON with exact decimal strings in displayed units."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from enum import IntEnum
+from heapq import merge
+from typing import Any
+
+from exchange.client.decimals import decimal_of
+from exchange.feeds.directory import Directory
+from exchange.model import event as e
+from exchange.model.batch import EventBatch
+from exchange.model.dark import is_dark
+from exchange.model.enums import CancelReason, OrdStatus, OrdType, Side
+from exchange.model.event_columns import rows
+from exchange.model.price_scale import PriceScale
+from exchange.model.reject import RejectReason
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+
+Record = dict[str, Any]
+Batches = Sequence[EventBatch]
+
+_PRINTS = (e.Trade, TradeBusted, TradeCorrected)
+_ORDER_EVENTS = (e.Accepted, e.Rejected, e.Canceled, e.Replaced, e.Expired, e.Restated, e.Triggered)
+_ORDER = (
+    *("instrument_id", "order_id", "cl_ord_id", "member_id", "account_id", "side", "ord_type"),
+    *("ord_status", "price", "order_qty", "cum_qty", "leaves_qty"),
+)
+_ENUMS: dict[str, tuple[type[IntEnum], ...]] = {
+    "kind": (e.EventKind,),
+    "side": (Side,),
+    "aggressor": (Side,),
+    "ord_type": (OrdType,),
+    "ord_status": (OrdStatus,),
+    "reason": (CancelReason, RejectReason),
+}
+_WORDS = {
+    name: {one.value: one.name.lower() for enum in enums for one in enum}
+    for name, enums in _ENUMS.items()
+}
+
+
+def _records(
+    batches: Batches, directory: Directory, events: Any, *names: str, **renamed: str
+) -> Iterator[Record]:
+    fields = {name.rpartition(".")[2]: name for name in ("seq", "ts_ns", *names)} | renamed
+    for row in rows(batches, events, *fields.values()):
+        record = dict(zip(fields, row, strict=True))
+        instrument = directory.instrument(record.pop("instrument_id"))
+        scale = PriceScale.of(instrument)
+        for name, value in record.items():
+            if name in _WORDS:
+                record[name] = _WORDS[name].get(value)
+            elif name.endswith("price"):
+                record[name] = scale.text(value) if value else None
+            elif name.endswith("qty"):
+                record[name] = (
+                    f"{decimal_of(value, instrument.qty_decimals if instrument else 0):f}"
+                )
+        record.update(symbol=instrument.symbol if instrument else "", ts_ns=str(record["ts_ns"]))
+        yield record
+
+
+def _trades(batches: Batches, directory: Directory) -> Iterator[Record]:
+    names = "kind", "instrument_id", "trade_id", "price", "qty", "aggressor"
+    for record in _records(batches, directory, _PRINTS, *names, dark="buy.flags"):
+        yield record | {"dark": is_dark(record["dark"])}
+
+
+def _quotes(batches: Batches, directory: Directory) -> Iterator[Record]:
+    names = "instrument_id", "bid_price", "bid_qty", "ask_price", "ask_qty"
+    return _records(batches, directory, e.BboChanged, *names)
+
+
+def _depth(batches: Batches, directory: Directory) -> Iterator[Record]:
+    names = "instrument_id", "side", "price", "qty", "order_count"
+    return _records(batches, directory, e.LevelChanged, *names)
+
+
+def _executions(batches: Batches, directory: Directory) -> Iterator[Record]:
+    own = (f"order.{name}" for name in _ORDER)
+    parts = [_records(batches, directory, _ORDER_EVENTS, "kind", "reason", *own)]
+    for side in ("buy", "sell"):
+        names = "kind", "trade_id", *(f"{side}.{name}" for name in _ORDER)
+        parts.append(
+            _records(batches, directory, _PRINTS, *names, last_price="price", last_qty="qty")
+        )
+    for record in merge(*parts, key=lambda one: one["seq"]):
+        record["member"] = getattr(directory.member(record.pop("member_id")), "name", None)
+        record["account"] = getattr(directory.account(record.pop("account_id")), "name", None)
+        yield record
+
+
+TOPICS: dict[str, Callable[[Batches, Directory], Iterator[Record]]] = {
+    "trades": _trades,
+    "quotes": _quotes,
+    "depth": _depth,
+    "executions": _executions,
+}
