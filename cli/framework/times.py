@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from datetime import UTC, tzinfo
 from typing import Any
@@ -27,6 +28,18 @@ class Moment(click.ParamType[int]):
             self.fail(str(fault), param, ctx)
 
 
+class PastMoment(Moment):
+    """A moment, which may also be a UTC date or a duration ago such as -5m."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """Nanoseconds since the Unix epoch."""
+        text = str(value).strip()
+        if text.startswith("-"):
+            return max(time.time_ns() - LENGTH.convert(text[1:], param, ctx), 1)
+        is_date = re.fullmatch(r"\d{4}-\d\d-\d\d", text)
+        return super().convert(f"{text}T00:00:00Z" if is_date else value, param, ctx)
+
+
 class Length(click.ParamType[int]):
     """A length of time, to nanoseconds."""
 
@@ -47,6 +60,7 @@ class Length(click.ParamType[int]):
 
 MILLISECOND_NS = 1_000_000
 MOMENT = Moment()
+PAST = PastMoment()
 LENGTH = Length()
 
 

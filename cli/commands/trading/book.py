@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import zip_longest
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.data.history import history_files, progress, store_option
+from cli.commands.data.products import write_orders
 from cli.commands.market.trading_status import status_words
 from cli.framework.output import Output
 from cli.framework.params import Whole
+from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, Level
-    from exchange.client.messages import Instrument, OrderBook, PriceLevel
+    from exchange.client.messages import Instrument, PriceLevel
 
 DEPTH = 10
 
@@ -23,8 +26,13 @@ DEPTH = 10
 @click.command("book", cls=Verb)
 @click.argument("symbol")
 @click.option("--depth", type=Whole(0, 1000), help="Levels per side; 0 = all.")
+@click.option("--orders", is_flag=True, help="Order by order, with queue positions.")
+@click.option("--at", type=PAST, help="The book at a past time, from the history.")
+@store_option
 @with_app
-def book(app: App, symbol: str, depth: int | None) -> None:
+def book(
+    app: App, symbol: str, depth: int | None, orders: bool, at: int | None, store: str | None
+) -> None:
     """Show the displayed order book, best prices first.
 
     By default a table has 10 levels and JSON has all.
@@ -33,14 +41,30 @@ def book(app: App, symbol: str, depth: int | None) -> None:
     Examples:
       exctl book ABC
       exctl -o json book BTC-USD --depth 1
+      exctl book ABC --orders --at -5m
     """
     if depth is None:
         depth = DEPTH if app.output.is_table else 0
 
-    async def ask(client: AsyncClient) -> tuple[Instrument, OrderBook]:
-        return await client.get_instrument(symbol), await client.order_book(symbol, depth=depth)
+    async def ask(client: AsyncClient) -> tuple[Instrument, Any]:
+        read = client.book_orders if orders else client.order_book
+        return await client.get_instrument(symbol), await read(symbol, depth=depth)
 
-    instrument, found = app.run(ask)
+    instrument: Any
+    if at is not None:
+        with history_files(app, store) as files:
+            from exchange.services.history.archive import Archive
+            from exchange.services.history.past_book import past_book
+
+            market = Archive(files).market_at(at, progress)
+        instrument, found = past_book(market, symbol, depth, by_order=orders)
+    elif store:
+        raise click.UsageError("--store needs --at TIME")
+    else:
+        instrument, found = app.run(ask)
+    if orders:
+        write_orders(app, found, instrument)
+        return
     if not app.output.is_table:
         app.output.record(found, {})
         return

@@ -1,0 +1,1 @@
+"""Market data products, history and the multicast feed."""
