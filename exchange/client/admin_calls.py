@@ -5,6 +5,7 @@ Commands are retried under their `request_id` (None = a new UUID). A rejection r
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from decimal import Decimal
 from typing import Unpack
 
@@ -119,6 +120,14 @@ class AdminCalls(MarketCalls):
         """Add an instrument (see `instrument`); it is CLOSED at first."""
         request = pb.CreateInstrumentRequest(request_id=request_id or new_id(), instrument=new)
         return await self._keyed(self._admin.CreateInstrument, request)
+
+    async def create_instruments(self, new: Iterable[Instrument]) -> list[pb.RefusedInstrument]:
+        """Add up to 200 instruments in one call, and return those that were refused."""
+        requests = [pb.CreateInstrumentRequest(request_id=new_id(), instrument=one) for one in new]
+        batch = pb.BatchCreateInstrumentsRequest(requests=requests)
+        key = requests[0].request_id if requests else ""
+        answer, _ = await self._command(self._admin.BatchCreateInstruments, batch, key)
+        return list(answer.refused)
 
     async def update_instrument(
         self, changed: Instrument, fields: list[str], *, request_id: str | None = None

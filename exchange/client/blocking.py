@@ -277,6 +277,7 @@ class Client:
     list_trades = _blocking(AsyncClient.list_trades)
     trading_status = _blocking(AsyncClient.trading_status)
     create_instrument = _blocking(AsyncClient.create_instrument)
+    create_instruments = _blocking(AsyncClient.create_instruments)
     update_instrument = _blocking(AsyncClient.update_instrument)
     split_instrument = _blocking(AsyncClient.split_instrument)
     create_member = _blocking(AsyncClient.create_member)

@@ -60,7 +60,7 @@ def decimal_places(number: str | Decimal) -> int:
 
 def max_order_value(instrument: Instrument) -> Decimal:
     """An instrument's `max_order_notional` in its currency; 0 = no limit."""
-    decimals = PRICE_DECIMALS + instrument.qty_decimals
+    decimals = PriceScale.of(instrument).decimals + instrument.qty_decimals
     return decimal_of(int(instrument.max_order_notional or 0), decimals)
 
 

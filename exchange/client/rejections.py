@@ -9,11 +9,11 @@ from __future__ import annotations
 from decimal import Decimal
 
 from exchange.client.aio import AsyncClient
-from exchange.client.decimals import decimal_of, decimal_price, max_order_value
+from exchange.client.decimals import decimal_of, max_order_value
 from exchange.client.errors import ClientError
 from exchange.client.messages import AccountLimits, ExecutionReport, Instrument, Portfolio
-from exchange.model.band import band_around
 from exchange.model.enums import ExecType
+from exchange.model.price_scale import PriceScale
 from exchange.model.reject import RejectReason as R
 
 
@@ -29,8 +29,12 @@ async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str
     if report.exec_type == ExecType.REJECTED.value:
         qty = decimal_of(report.order_qty, instrument.qty_decimals)
         if report.price:
-            value = qty * decimal_price(report.price) * instrument.contract_multiplier
-    figures = _of_instrument(instrument) | _of_account(portfolio, instrument, value)
+            value = (
+                qty
+                * PriceScale.of(instrument).decimal(report.price)
+                * instrument.contract_multiplier
+            )
+    figures = _of_instrument(instrument, report.price) | _of_account(portfolio, instrument, value)
     figures |= _maximums(instrument, portfolio.limits, qty, value)
     return figures.get(report.reject_reason, "{}").format(report.text)
 
@@ -41,17 +45,19 @@ def qty_limit(limits: AccountLimits, name: str) -> str:
     return f"{raw} (smallest units)" if raw else getattr(limits, f"{name}_display") or "0"
 
 
-def _of_instrument(instrument: Instrument) -> dict[int, str]:
-    tick = decimal_price(instrument.tick_size)
+def _of_instrument(instrument: Instrument, price: int) -> dict[int, str]:
+    scale = PriceScale.of(instrument)
+    reached = (row.tick_size for row in instrument.tick_table if row.from_price <= price)
+    tick_size = max(reached, default=instrument.tick_size)
+    tick = scale.steps.decimal(tick_size)
     lot = decimal_of(instrument.lot_size, instrument.qty_decimals)
     least = decimal_of(instrument.min_order_qty, instrument.qty_decimals)
-    band = band_around(instrument.reference_price, instrument.static_band_bp)
-    low, high = map(decimal_price, band)
+    reference = scale.decimal(instrument.reference_price)
     return {
         R.PRICE_NOT_A_TICK_MULTIPLE: f"{{}} of {tick:f}",
         R.QUANTITY_NOT_A_LOT_MULTIPLE: f"{{}} of {lot:f}",
         R.BELOW_MIN_ORDER_QTY: f"{{}} of {least:f}",
-        R.PRICE_OUT_OF_BAND: f"{{}} of {low:f} to {high:f}",
+        R.PRICE_OUT_OF_BAND: f"{{}} of {instrument.static_band_bp} bp around {reference:f}",
         **dict.fromkeys(
             (R.INVALID_STOP_PRICE, R.INVALID_TRAIL, R.INVALID_PEG), f"{{}}; the tick is {tick:f}"
         ),
@@ -66,9 +72,12 @@ def _of_account(
     power = next((row.buying_power for row in account.balances if row.currency == currency), "0")
     held = [row for row in account.holdings if row.symbol == instrument.symbol]
     free = decimal_of(sum(row.qty - row.open_sell_qty for row in held), instrument.qty_decimals)
+    for row in account.balances:
+        if row.currency == instrument.base_asset:
+            free = Decimal(row.cash) - Decimal(row.reserved)
     needs = f"order needs {value:f} {currency} plus fees, " if value else ""
     funds = f"{{}}: {needs}{power} {currency} available"
-    mark = decimal_price(instrument.last_px or instrument.reference_price)
+    mark = PriceScale.of(instrument).decimal(instrument.last_px or instrument.reference_price)
     return {
         R.INSUFFICIENT_CASH: funds,
         R.INSUFFICIENT_MARGIN: funds,

@@ -17,6 +17,8 @@ from exchange.venue.members import plan_account, plan_member, plan_restriction, 
 from exchange.venue.schedules import plan_schedules
 from exchange.venue.state import for_each, read_details, read_state
 
+BATCH = 200
+
 
 async def plan(client: AsyncClient, source: Source) -> Changes:
     """What would change; nothing is sent. Raises OperatorFault listing the file's errors."""
@@ -33,10 +35,9 @@ async def plan(client: AsyncClient, source: Source) -> Changes:
         "restrictions": plan_restriction,
     }
     for section, plan_entry in sections.items():
-        # General fees come first, because an instrument's fees inherit from them.
-        for index, entry in sorted(
-            enumerate(getattr(venue, section)), key=lambda e: "symbol" in e[1]
-        ):
+        # Fees inherit from the general ones, and options need their underlying.
+        entries = enumerate(getattr(venue, section))
+        for index, entry in sorted(entries, key=lambda e: ("symbol" in e[1], "option" in e[1])):
             try:
                 plan_entry(changes, entry)
             except FieldError as error:
@@ -60,4 +61,16 @@ async def send(changes: Changes) -> None:
         change.is_done = True
 
     for stage in Stage:
-        await for_each((one for one in changes.items if one.stage is stage), send_one)
+        due = [one for one in changes.items if one.stage is stage]
+        listings = [one for one in due if one.kind == "instrument" and one.before is None]
+        for start in range(0, len(listings), BATCH):
+            await _list(changes, listings[start : start + BATCH])
+        await for_each((one for one in due if not one.is_done), send_one)
+
+
+async def _list(changes: Changes, batch: list[Change]) -> None:
+    """Create instruments in one call. A refused one stays to be sent alone, which reports why."""
+    new = (changes.state.instruments[one.name] for one in batch)
+    refused = {row.symbol for row in await changes.client.create_instruments(new)}
+    for one in batch:
+        one.is_done = one.name not in refused

@@ -103,7 +103,7 @@ def check(record: Callable[[], Any], values: Mapping[str, Any]) -> None:
     except ClientFault as fault:
         raise FieldError({fault.field.removesuffix("_display"): fault.message}) from fault
     if name:
-        key = name.removesuffix("_ns")
+        key = name.replace("_ts_ns", "_time").removesuffix("_ns")
         value = f"{values[key]} " if key in values else ""
         raise FieldError({key: value + REQUIREMENTS.get(name, "is not valid")})
 

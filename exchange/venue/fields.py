@@ -17,14 +17,14 @@ from google.protobuf.message import Message
 
 from exchange.client.decimals import decimal_of, scaled
 from exchange.files.safe_text import cell_text
+from exchange.model.price_scale import PriceScale
 from exchange.model.spelling import choose, suggestion
-from exchange.model.units import NOTIONAL_MAX, PRICE_DECIMALS
+from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX, PRICE_DECIMALS
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_length, parse_moment, show_length, show_moment
 
 Values = dict[str, Any]
 
-CASH_DECIMALS = 18
 NUMERIC = frozenset({"whole", "price", "step", "qty", "notional", "amount"})
 _NOT_SETTINGS = frozenset(
     {"instrument_id", "phase", "last_px", "last_qty", "member", "account"}
@@ -56,7 +56,7 @@ class Scale:
     @classmethod
     def of(cls, instrument: Any) -> Scale:
         """The scale of an instrument message."""
-        return cls(instrument.qty_decimals)
+        return cls(instrument.qty_decimals, *PriceScale.of(instrument))
 
     def decimals(self, kind: str) -> int:
         """The decimals of a numeric kind of field."""
@@ -111,7 +111,7 @@ def _kind(field: Any) -> str:
 def _words(enum: Any) -> dict[str, int]:
     prefix = enum.values_by_number[0].name.removesuffix("UNSPECIFIED")
     words = {one.name.removeprefix(prefix).lower(): one.number for one in enum.values if one.number}
-    return {"none": 0, **words}
+    return words | {"none": words.get("none", 0)}
 
 
 def fill(message: Message, values: Mapping[str, Any], scale: Scale = UNSCALED) -> None:

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
+
+from msgspec.structs import replace
 
 from exchange.client import decimal_of, instrument
 from exchange.client import messages as pb
 from exchange.client.decimals import decimal_places
+from exchange.feeds.directory import Directory
 from exchange.gateway.translate.admin import instrument_of
 from exchange.model.dark import DarkRules
 from exchange.model.enums import InstrumentStatus
+from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
 from exchange.model.risk import FeeSchedule
 from exchange.model.trading_rules import BREAKER_LEVELS, TradingRules
-from exchange.model.units import QTY_DECIMALS_MAX, QTY_MAX
+from exchange.model.units import LARGE_QTY_MAX, QTY_DECIMALS_MAX
 from exchange.venue.changes import Change, Changes, Stage, check, existing, merged, record_of, table
 from exchange.venue.fields import FieldError, Scale, Values, dump, fill, keys_of, plain, units
 from exchange.venue.state import DEFAULT_DARK, DEFAULT_RULES
@@ -20,6 +26,16 @@ from exchange.venue.state import DEFAULT_DARK, DEFAULT_RULES
 BLANK = instrument("", "equity", currency="USD", mic="XXXX", tick_size=0)
 SCALE_KEYS = ("qty_decimals", "price_decimals", "price_offset")
 """Read first, in this order: the other numbers depend on them."""
+
+
+class _AnyUnderlying(Directory):
+    """Lets an option be range-checked before its underlying has an id."""
+
+    def instrument_by_symbol(self, symbol: str) -> Instrument:
+        return replace(instrument_of(merged(BLANK, {"symbol": symbol}), self), instrument_id=1)
+
+
+_DIRECTORY = _AnyUnderlying()
 
 
 def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
@@ -34,7 +50,12 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
     changes.once("symbol", symbol)
     old = changes.state.instruments.get(symbol)
     new = changes.state.instruments[symbol] = _wanted(old, entry)
-    check(lambda: instrument_of(new), entry)
+    if new.HasField("option"):
+        known = changes.state.instruments
+        underlying = known[existing("option.underlying", new.option.underlying, known)]
+        if underlying.currency != new.currency:
+            raise FieldError({"currency": f"must be the underlying's, {underlying.currency}"})
+    check(lambda: instrument_of(new, _DIRECTORY), entry)
     if old is None:
         values = {key: value for key, value in dump(new, Scale.of(new)).items() if key in entry}
         stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
@@ -57,22 +78,42 @@ def _wanted(old: pb.Instrument | None, entry: Values) -> pb.Instrument:
         except ValueError as error:
             raise FieldError({"lot_size": str(error)}) from error
         new.qty_decimals = decimal_places(lot)
+    if old is None:
+        with suppress(ValueError):  # `fill` reports a wrong number under its key
+            prices = (str(entry.get(key, 0)) for key in ("tick_size", "reference_price"))
+            if not (fitting := PriceScale.fitting(next(prices), next(prices))).is_default:
+                new.price_decimals = fitting.decimals
     for key in (key for key in SCALE_KEYS if key in entry):
         fill(new, {key: entry[key]}, Scale.of(new))
         if key.endswith("decimals") and getattr(new, key) > 2 * QTY_DECIMALS_MAX:
             raise FieldError({key: f"{entry[key]} is too many decimals"})
+    if old is not None and PriceScale.of(old) != PriceScale.of(new):
+        raise FieldError({"price_decimals": "and price_offset cannot change after listing"})
     if old is not None and Scale.of(old) != Scale.of(new):  # keep the displayed values
         entry = dump(old, Scale.of(old)) | entry
     fill(new, entry, Scale.of(new))
-    if old is None and "tick_size" not in entry:
-        raise FieldError({"tick_size": "is required"})
-    if old is None and "min_order_qty" not in entry:
-        new.min_order_qty = new.lot_size
+    if PriceScale.of(new).is_default:
+        new.ClearField("price_decimals")
+    if old is None:
+        _complete(new, entry)
     return new
 
 
+def _complete(new: pb.Instrument, entry: Values) -> None:
+    """Give a new instrument the defaults that depend on its other terms."""
+    if "tick_size" not in entry:
+        raise FieldError({"tick_size": "is required"})
+    if "min_order_qty" not in entry:
+        new.min_order_qty = new.lot_size
+    if "max_order_qty" not in entry and (new.base_asset or new.HasField("price_decimals")):
+        new.max_order_qty = LARGE_QTY_MAX
+    if "contract_multiplier" not in entry:
+        new.contract_multiplier = new.bond.face_value // 100 or 1
+
+
 def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:
-    if instrument_of(old) == instrument_of(new):
+    was, now = (dump(one, Scale.of(one)) for one in (old, new))
+    if was == now:
         return
     if old.status == InstrumentStatus.RETIRED.value:
         raise FieldError({"status": f"{old.symbol} is retired and cannot be changed"})
@@ -81,8 +122,7 @@ def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:
         for key, (field, _) in keys_of(new.DESCRIPTOR).items()
         if getattr(old, field.name) != getattr(new, field.name)
     }
-    shown = (dump(one, Scale.of(one)) for one in (old, new))
-    before, after = ({key: values.get(key, 0) for key in mask} for values in shown)
+    before, after = ({key: values.get(key, 0) for key in mask} for values in (was, now))
     stage = Stage.RETIRE if "status" in mask else Stage.CREATE
     send = partial(changes.client.update_instrument, new, list(mask.values()))
     changes.items.append(Change(stage, "instrument", new.symbol, before, after, send))
@@ -113,8 +153,10 @@ def _plan_volume(changes: Changes, listed: pb.Instrument, value: object) -> None
     key, old = "average_daily_volume", changes.state.volumes.get(listed.symbol, 0)
     try:
         new = units(value, listed.qty_decimals)
-        if not 0 <= new <= QTY_MAX:
-            raise ValueError(f"{value} must be 0 to {decimal_of(QTY_MAX, listed.qty_decimals)}")
+        if not 0 <= new <= LARGE_QTY_MAX:
+            raise ValueError(
+                f"{value} must be 0 to {decimal_of(LARGE_QTY_MAX, listed.qty_decimals)}"
+            )
     except ValueError as error:
         raise FieldError({key: str(error)}) from error
     if new != old:

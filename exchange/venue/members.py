@@ -9,10 +9,12 @@ from functools import partial
 from exchange.client import decimal_of
 from exchange.client import messages as pb
 from exchange.gateway.translate.risk import account_limits_of, member_limits_of
+from exchange.model.identifiers import is_lei
 from exchange.model.instrument import CURRENCY_PATTERN, NAME_PATTERN
 from exchange.model.spelling import suggestion
+from exchange.model.units import CASH_DECIMALS
 from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
-from exchange.venue.fields import CASH_DECIMALS, FieldError, Values, dump, keys_of, units
+from exchange.venue.fields import FieldError, Values, dump, keys_of, units
 from exchange.venue.state import FUNDING
 
 ACTIVE = "STANDING_ACTIVE"
@@ -29,6 +31,13 @@ def plan_member(changes: Changes, entry: Values) -> None:
         state.accounts[name, name] = pb.Account(member=name, name=name, standing=ACTIVE)
         changes.create(Stage.CREATE, "member", name, {}, partial(client.create_member, name))
     old = state.members[name]
+    if "lei" in own:
+        named = merged(old, {"lei": own.pop("lei")})
+        if not is_lei(named.lei):
+            raise FieldError(
+                {"lei": f"{named.lei!r} must be 20 characters with valid check digits"}
+            )
+        changes.update("member", name, old, named, partial(client.set_member_lei, name, named.lei))
     new = merged(old, own)
     changes.update("member", name, old, new, partial(client.update_member, name, new.standing))
     was = state.member_limits.get(name, pb.MemberLimits())
@@ -88,6 +97,8 @@ def _plan_funding(
         raise ValueError(f"{booked} was booked already; use `exctl cash` for later changes")
     if booked or not amount:
         return
+    if listed and listed.base_asset:
+        raise ValueError(f"a spot pair has no positions; put {listed.base_asset} under deposits")
     reason = f"{REASON}: opening {kind} of {asset}"
     request_id = str(uuid.uuid5(uuid.NAMESPACE_URL, f"{key}={amount}"))
 
@@ -135,7 +146,7 @@ def warn_of_mistakes(changes: Changes) -> None:
     for name, member in state.members.items():
         if (first := spelled.setdefault(name.lower(), name)) != name and not member.member_id:
             changes.warnings.append(f"{name} is a new member, distinct from {first}")
-    traded = {row.currency for row in state.instruments.values()}
+    traded = {code for row in state.instruments.values() for code in (row.currency, row.base_asset)}
     deposited = {asset for one in changes.items if one.kind == "deposits" for asset in one.after}
     for asset in sorted(deposited - traded):
         changes.warnings.append(f"no instrument is quoted in {asset}{suggestion(asset, traded)}")

@@ -34,7 +34,7 @@ def adjust(
     """
     currency, amount = money["currency"], Decimal(money["amount"])
     listed = app.run(lambda client: client.list_instruments())
-    traded = {row.currency for row in listed}
+    traded = {code for row in listed for code in (row.currency, row.base_asset)}
     if currency not in traded:
         warn(f"warning: no instrument is quoted in {currency}{suggestion(currency, traded)}")
     told = app.run(

@@ -592,3 +592,27 @@ class GetTradingStateResponse(_message.Message):
     day_ends_ns: _containers.RepeatedScalarFieldContainer[int]
     halted_by: _containers.RepeatedScalarFieldContainer[_common_pb2.HaltScope]
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., phase: _Optional[_Union[_common_pb2.Phase, str]] = ..., call_end_ns: _Optional[int] = ..., reopen_ns: _Optional[int] = ..., indicative_px: _Optional[int] = ..., indicative_volume: _Optional[str] = ..., imbalance_side: _Optional[_Union[_common_pb2.Side, str]] = ..., imbalance_qty: _Optional[str] = ..., is_extended: _Optional[bool] = ..., is_barred: _Optional[bool] = ..., rules: _Optional[_Union[TradingRules, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[ScheduleStep, _Mapping]]] = ..., day_ends_ns: _Optional[_Iterable[int]] = ..., halted_by: _Optional[_Iterable[_Union[_common_pb2.HaltScope, str]]] = ...) -> None: ...
+
+class BatchCreateInstrumentsRequest(_message.Message):
+    __slots__ = ("requests",)
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    requests: _containers.RepeatedCompositeFieldContainer[CreateInstrumentRequest]
+    def __init__(self, requests: _Optional[_Iterable[_Union[CreateInstrumentRequest, _Mapping]]] = ...) -> None: ...
+
+class RefusedInstrument(_message.Message):
+    __slots__ = ("symbol", "reason", "text")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    reason: str
+    text: str
+    def __init__(self, symbol: _Optional[str] = ..., reason: _Optional[str] = ..., text: _Optional[str] = ...) -> None: ...
+
+class BatchCreateInstrumentsResponse(_message.Message):
+    __slots__ = ("header", "refused")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    refused: _containers.RepeatedCompositeFieldContainer[RefusedInstrument]
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., refused: _Optional[_Iterable[_Union[RefusedInstrument, _Mapping]]] = ...) -> None: ...

@@ -40,6 +40,11 @@ class AdminServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentResponse.FromString,
                 _registered_method=True)
+        self.BatchCreateInstruments = channel.unary_unary(
+                '/exchange.api.v1.AdminService/BatchCreateInstruments',
+                request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsResponse.FromString,
+                _registered_method=True)
         self.UpdateInstrument = channel.unary_unary(
                 '/exchange.api.v1.AdminService/UpdateInstrument',
                 request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.UpdateInstrumentRequest.SerializeToString,
@@ -158,6 +163,13 @@ class AdminServiceServicer:
 
     def CreateInstrument(self, request, context):
         """Adds an instrument; it is CLOSED at first.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def BatchCreateInstruments(self, request, context):
+        """Adds several instruments in order. Each is a command of its own and can be refused alone.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -325,6 +337,11 @@ def add_AdminServiceServicer_to_server(servicer, server):
                     request_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentResponse.SerializeToString,
             ),
+            'BatchCreateInstruments': grpc.unary_unary_rpc_method_handler(
+                    servicer.BatchCreateInstruments,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsResponse.SerializeToString,
+            ),
             'UpdateInstrument': grpc.unary_unary_rpc_method_handler(
                     servicer.UpdateInstrument,
                     request_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.UpdateInstrumentRequest.FromString,
@@ -464,6 +481,33 @@ class AdminService:
             '/exchange.api.v1.AdminService/CreateInstrument',
             exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateInstrumentResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def BatchCreateInstruments(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.AdminService/BatchCreateInstruments',
+            exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_admin__service__pb2.BatchCreateInstrumentsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -40,6 +40,8 @@ class AdminServiceStub:
     def __new__(cls, channel: _aio.Channel) -> AdminServiceAsyncStub: ...
     CreateInstrument: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CreateInstrumentRequest, _admin_service_pb2.CreateInstrumentResponse]
     """Adds an instrument; it is CLOSED at first."""
+    BatchCreateInstruments: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.BatchCreateInstrumentsRequest, _admin_service_pb2.BatchCreateInstrumentsResponse]
+    """Adds several instruments in order. Each is a command of its own and can be refused alone."""
     UpdateInstrument: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateInstrumentRequest, _admin_service_pb2.UpdateInstrumentResponse]
     """Changes an instrument; tick_size, lot_size and qty_decimals only while it has no open orders."""
     SplitInstrument: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SplitInstrumentRequest, _admin_service_pb2.SplitInstrumentResponse]
@@ -92,6 +94,8 @@ class AdminServiceAsyncStub(AdminServiceStub):
     def __init__(self, channel: _aio.Channel) -> None: ...
     CreateInstrument: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateInstrumentRequest, _admin_service_pb2.CreateInstrumentResponse]  # type: ignore[assignment]
     """Adds an instrument; it is CLOSED at first."""
+    BatchCreateInstruments: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.BatchCreateInstrumentsRequest, _admin_service_pb2.BatchCreateInstrumentsResponse]  # type: ignore[assignment]
+    """Adds several instruments in order. Each is a command of its own and can be refused alone."""
     UpdateInstrument: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateInstrumentRequest, _admin_service_pb2.UpdateInstrumentResponse]  # type: ignore[assignment]
     """Changes an instrument; tick_size, lot_size and qty_decimals only while it has no open orders."""
     SplitInstrument: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SplitInstrumentRequest, _admin_service_pb2.SplitInstrumentResponse]  # type: ignore[assignment]
@@ -147,6 +151,14 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.CreateInstrumentResponse, _abc.Awaitable[_admin_service_pb2.CreateInstrumentResponse]]:
         """Adds an instrument; it is CLOSED at first."""
+
+    @_abc_1.abstractmethod
+    def BatchCreateInstruments(
+        self,
+        request: _admin_service_pb2.BatchCreateInstrumentsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_service_pb2.BatchCreateInstrumentsResponse, _abc.Awaitable[_admin_service_pb2.BatchCreateInstrumentsResponse]]:
+        """Adds several instruments in order. Each is a command of its own and can be refused alone."""
 
     @_abc_1.abstractmethod
     def UpdateInstrument(

@@ -17,7 +17,8 @@ RULES: dict[str, dict[P, str]] = {
         P.VENUE_READ: "ListMembers ListAccounts ListKillSwitches GetTradingState",
         P.MEMBER_ADMIN: "CreateMember UpdateMember CreateAccount UpdateAccount",
         P.MARKET_CONTROL: "CreateInstrument UpdateInstrument SplitInstrument OpenSession "
-        "CloseSession SetPhase SetTradingRules SetSchedule SetDayEnds SetIndex",
+        "CloseSession SetPhase SetTradingRules SetSchedule SetDayEnds SetIndex "
+        "BatchCreateInstruments",
         P.HALT: "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch CancelAllOrders",
     },
     "AssetService": {

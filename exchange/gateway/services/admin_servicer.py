@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from bisect import bisect_right
 
 from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument as ApiInstrument
-from exchange.errors import InvariantViolation
+from exchange.errors import ClientFault, InvariantViolation
 from exchange.gateway.access.principal import operator_of, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.services.auction_control import AuctionControl
@@ -28,6 +29,8 @@ from exchange.model.corporate_action import SplitInstrument
 from exchange.model.enums import Standing
 from exchange.model.instrument import Account, Member
 
+BATCH_MAX = 200
+
 
 class AdminServicer(AuctionControl):
     """Answers AdminService."""
@@ -44,6 +47,31 @@ class AdminServicer(AuctionControl):
         answer, outcome = await self._desk.carry_out(command, pb.CreateInstrumentResponse)
         answer.instrument.CopyFrom(await self._instrument(outcome.target_id))
         return answer
+
+    async def BatchCreateInstruments(
+        self, request: pb.BatchCreateInstrumentsRequest, call: Call
+    ) -> pb.BatchCreateInstrumentsResponse:
+        """Add several instruments; they share log entries and flushes."""
+        operator_of(call.principal)
+        fields.at_most(len(request.requests), BATCH_MAX, "requests")
+
+        async def create(one: pb.CreateInstrumentRequest) -> pb.RefusedInstrument | None:
+            try:
+                by = self._desk.signature(call, one.request_id)
+                new = to.instrument_of(one.instrument, self._core.directory)
+                await self._desk.answer(
+                    CreateInstrument(**by, instrument=new), pb.CreateInstrumentResponse
+                )
+            except ClientFault as fault:
+                return pb.RefusedInstrument(
+                    symbol=one.instrument.symbol, reason=fault.reason, text=fault.message
+                )
+            return None
+
+        refused = filter(None, await asyncio.gather(*map(create, request.requests)))
+        return pb.BatchCreateInstrumentsResponse(
+            header=response_header(self._core), refused=refused
+        )
 
     async def UpdateInstrument(
         self, request: pb.UpdateInstrumentRequest, call: Call

@@ -28,5 +28,5 @@ def unscaled(descriptor):
     ],
 )
 def test_every_wide_integer_has_a_known_unit(message):
-    counts = ("_ppm", "_raw", "_multiplier")
+    counts = ("_ppm", "_raw", "_multiplier", "face_value")
     assert [key for key in unscaled(message.DESCRIPTOR) if not key.endswith(counts)] == []

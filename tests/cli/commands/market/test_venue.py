@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from exchange.client import Client
+from exchange.client import Client, InvalidRequestError, instrument
 from exchange.venue.state import FUNDING
 from tests.cli.conftest import Exctl, running
 
@@ -128,3 +128,14 @@ def test_members_import_and_an_interrupted_deposit_is_not_doubled(exctl):
         exctl("member", "import", "-", stdin=text)
         assert client.portfolios("m1", "m1")[0].balances[0].cash == "1000.5"
     assert exctl("member", "import", "-", stdin=text).stdout == ""
+
+
+def test_a_batch_lists_in_order_and_reports_each_refusal(exctl):
+    terms = {"currency": "USD", "mic": "XXXX", "tick_size": "1"}
+    batch = [instrument(symbol, "equity", **terms) for symbol in ("B2", "ABC", "B1")]
+    with Client(exctl.endpoint) as client:
+        [refused] = client.create_instruments(batch)
+        assert (refused.symbol, refused.reason) == ("ABC", "SYMBOL_EXISTS")
+        assert [row.symbol for row in client.list_instruments()[-2:]] == ["B2", "B1"]
+        with pytest.raises(InvalidRequestError, match="200"):
+            client.create_instruments(batch * 100)
