@@ -5,26 +5,31 @@ from __future__ import annotations
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
+from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import load_config
+from exchange.files.documents import load
 from exchange.node.backup.create import new_directory
-from exchange.node.backup.layout import Backup
+from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.restore import Restored, restore_node
 from exchange.node.backup.service_files import (
+    RESTORED_CONFIG,
     SECRETS_KEY,
     SERVICES,
     NamedContent,
+    read_database,
     read_tree,
     restore_files,
+    secrets_key_of,
 )
+from exchange.services.runtime.settings import Settings
 from storage.durable import fsync_directory
 from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
 from storage.platform import open_files
-
-SERVICES_CONFIG = "services.toml"
 
 
 def directory_of(pid: int, cluster_id: str) -> Path | None:
@@ -44,13 +49,29 @@ def companions(data: Path, config: Path | None, services: Path | None) -> Iterat
     config = config or data.parent / "node.toml"
     node = load_config(config) if config.is_file() else None
     if node and Path(node.data_dir).resolve() == data.resolve():
-        if node.cluster:
-            secrets_key = Path(node.cluster.tls.ca).parent / SECRETS_KEY
+        secrets_key = secrets_key_of(node)
         if node.auth.token_file:
             yield from read_tree("tokens.toml", Path(node.auth.token_file))
-    yield from read_tree(SERVICES, services or root / SERVICES)
-    yield from read_tree(SERVICES_CONFIG, root / SERVICES_CONFIG)
+    yield from _services(root, services)
     yield from read_tree(SECRETS_KEY, secrets_key)
+
+
+def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
+    config = given if given and given.is_file() else root / CONFIG_FILE
+    tables = load(config, dict[str, Any]) if config.is_file() else {}
+    directory = given or root / SERVICES
+    if config == given:
+        directory = config.parent / str(tables.get("data_dir", Settings().data_dir))
+        if not directory.is_dir():
+            raise BackupError(f"{directory}, the data_dir of {config}, does not exist")
+    external = set()
+    for service, table in tables.items():
+        if isinstance(table, dict) and table.get("database"):
+            external.add(f"{SERVICES}/{service}/store.sqlite")
+            yield from read_database(service, str(table["database"]))
+    skipped = {*external, f"{SERVICES}/instance"}  # a restored copy is another process
+    yield from (one for one in read_tree(SERVICES, directory) if one[0] not in skipped)
+    yield from read_tree(RESTORED_CONFIG, config)
 
 
 def restore(

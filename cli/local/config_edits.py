@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -11,18 +12,22 @@ from typing import Any
 import tomlkit
 
 from exchange.config.node_config import load_config
+from exchange.files.text import read_text
 from storage.durable import fsync_directory, write_durably
 
 
 @contextmanager
 def edited(path: Path, target: Path | None = None) -> Iterator[Any]:
     """Yield the file's tables; the result replaces it, or `target`, only if it is valid."""
-    document = tomlkit.parse(path.read_text("utf-8-sig"))
+    text = read_text(path)
+    is_json = text.lstrip().startswith("{")
+    document = json.loads(text) if is_json else tomlkit.parse(text)
     yield document
     target = (target or path).resolve()
     draft = target.with_name(f"{target.name}.new")
     try:
-        write_durably(draft, tomlkit.dumps(document).encode())
+        text = json.dumps(document, indent=2) if is_json else tomlkit.dumps(document)
+        write_durably(draft, text.encode())
         shutil.copymode(path, draft)
         load_config(draft)
         draft.replace(target)

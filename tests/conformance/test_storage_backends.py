@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import subprocess
+
+import psycopg
 import pytest
 
 from exchange.config.node_config import EncryptionConfig, RetentionConfig
 from exchange.node.market import pruner
 from storage.archive import archived
+from tests.conformance.judges import program
+from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.conformance.softhsm import softhsm
 from tests.e2e.checked_load import check, eventually, load, progress
@@ -70,3 +76,23 @@ async def test_a_node_runs_rotates_and_restores_with_its_key_in_a_token(tmp_path
         assert holding(tmp_path, b"trader-") == []
         token.pin_file.write_text("000000")
         assert "PinIncorrect" in offline("journal", "verify", "--data", data, code=1)
+
+
+async def test_a_service_database_on_postgresql_is_in_the_backup(tmp_path):
+    data, backup, new = (tmp_path / name for name in ("data", "backup", "new"))
+    async with running(settings(data)):
+        pass
+    with postgres() as url, psycopg.connect(url, autocommit=True) as database:
+        (data / "services.toml").write_text(f'[books]\ndatabase = "{url}"\n')
+        database.execute("CREATE TABLE books AS SELECT 7 AS a")
+        offline("backup", "create", backup, "--data", data)
+        database.execute("DROP TABLE books")
+        offline("backup", "restore", backup, "--data", new)
+        command = [program("pg_restore"), "--dbname", url, new / "services/books/store.pgdump"]
+        await asyncio.to_thread(subprocess.run, command, check=True)
+        assert database.execute("SELECT a FROM books").fetchall() == [(7,)]
+    assert not (new / "services.toml").exists()
+    assert "books.database" in offline(
+        "backup", "create", tmp_path / "none", "--data", data, code=1
+    )
+    assert not (tmp_path / "none").exists()

@@ -41,7 +41,11 @@ key_option = click.option(
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="A node's configuration, instead of --data; also locates its credentials.",
 )
-@click.option("--services", type=EXISTING, help="The services' directory, if not DATA/services.")
+@click.option(
+    "--services",
+    type=click.Path(exists=True, path_type=Path),
+    help="The services' configuration file or directory, if not in DATA.",
+)
 @with_app
 def create(
     app: App, directory: Path, data: Path | None, config: Path | None, services: Path | None
@@ -131,7 +135,7 @@ def restore(
     from exchange.errors import InvariantViolation
     from exchange.node.backup.layout import Backup, BackupError, refuse_occupied
     from exchange.node.backup.restore import restore_point
-    from exchange.node.backup.service_files import SET_ASIDE
+    from exchange.node.backup.service_files import RESTORED_CONFIG, SET_ASIDE
 
     if sum(one is not None for one in (to_seq, to_index, to_time)) > 1:
         raise click.UsageError("give only one of --to-seq, --to-index and --to-time")
@@ -159,6 +163,8 @@ def restore(
     app.output.record(facts, {**cells, "state digest": done.state_digest})
     if (data / SET_ASIDE).exists():
         warn(f"services will rebuild from the log; their newer state is in {data / SET_ASIDE}")
+    if (data / RESTORED_CONFIG).exists():
+        warn(f"review and rename {data / RESTORED_CONFIG}: it may name the original's databases")
     warn(f"start it with: exchange up {'' if cluster else '--single '}--data {data}")
 
 

@@ -30,7 +30,7 @@ class SecretBox:
         cluster, given = config.cluster, config.auth.secrets_key_file
         authority = cluster.tls.ca if cluster else ""
         folder = Path(authority).parent if authority else Path(config.data_dir)
-        self._path = Path(given) if given else folder / KEY_FILE
+        self.path = Path(given) if given else folder / KEY_FILE
         self._may_create = cluster is None or (cluster.is_loopback and bool(authority))
         self._key = self._read() if given else None
 
@@ -62,20 +62,20 @@ class SecretBox:
 
     def _load(self, *, create: bool) -> bytes | None:
         if self._key is None:
-            if create and not self._path.exists():
-                create_key_file(self._path)
-            if self._path.exists():
+            if create and not self.path.exists():
+                create_key_file(self.path)
+            if self.path.exists():
                 self._key = self._read()
         return self._key
 
     def _read(self) -> bytes:
         try:
-            text = self._path.read_bytes().strip()
+            text = self.path.read_bytes().strip()
         except OSError as error:
-            raise OperatorFault(f"auth.secrets_key_file {self._path}: {error.strerror}") from error
+            raise OperatorFault(f"auth.secrets_key_file {self.path}: {error.strerror}") from error
         if len(text) < KEY_CHARS_MIN:
             raise OperatorFault(
-                f"auth.secrets_key_file {self._path} is too short; use `openssl rand -hex 32`"
+                f"auth.secrets_key_file {self.path} is too short; use `openssl rand -hex 32`"
             )
         return hashlib.sha256(text).digest()
 

@@ -14,10 +14,15 @@ from pathlib import Path
 from typing import BinaryIO, Final
 from urllib.parse import unquote, urlsplit
 
+from exchange.config.node_config import NodeConfig
+from exchange.gateway.access.sealed_secrets import KEY_FILE, SecretBox
 from exchange.node.backup.layout import Backup, BackupError
 from storage.durable import write_durably
 
-SERVICES, SECRETS_KEY = "services", "secrets.key"
+SERVICES, SECRETS_KEY = "services", KEY_FILE
+RESTORED_CONFIG: Final = "services.toml.restored"
+"""Not in force until renamed: it names the original's databases, buckets and brokers."""
+
 SET_ASIDE: Final = "services.at-backup"
 """Where service state goes that is newer than the restore point."""
 
@@ -26,6 +31,11 @@ _TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".
 _POSITIONS: Final = ("checkpoint", ".sqlite", ".sqlite3", ".db", ".json")
 
 NamedContent = tuple[str, Iterator[bytes]]
+
+
+def secrets_key_of(config: NodeConfig) -> Path:
+    """The file that a node's API secrets are sealed with."""
+    return SecretBox(config).path
 
 
 def read_tree(name: str, root: Path) -> Iterator[NamedContent]:

@@ -31,6 +31,7 @@ from exchange.gateway.access.credentials import Credentials
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ports import NodeStatus, SnapshotResult
 from exchange.gateway.server import GatewayServer
+from exchange.gateway.services.runtime_servicer import consumer_positions
 from exchange.model.rules_version import NEWEST_RULES, RULES_8
 from exchange.node.data.open_data import note_own_rules
 from exchange.node.market.active_rules import ActiveRules
@@ -175,16 +176,7 @@ class MarketHost:
             ),
         )
         core.start()
-        self._pruner = Pruner(
-            self.config.retention,
-            data,
-            self._log,
-            history,
-            alarm=partial(self.alarms.set, "retention"),
-            node_name=self.config.node_name,
-            on_fault=self._around.on_fault,
-        )
-        self._pruner.start()
+        self._start_pruner(history)
         if until_leading:
             await core.leadership.until_open()
         # Only now: a node whose disk is nearly full must still start, to be looked at.
@@ -253,6 +245,19 @@ class MarketHost:
         self._data.snapshots.delete_older_than_newest(self.config.snapshots.keep)
         self._around.snapshot_stored()
         return SnapshotResult(info.log_index, len(payload), info.state_digest)
+
+    def _start_pruner(self, history: History[EventBatchRecord]) -> None:
+        self._pruner = Pruner(
+            self.config.retention,
+            self._data,
+            self._log,
+            history,
+            alarm=partial(self.alarms.set, "retention"),
+            node_name=self.config.node_name,
+            consumers=lambda: consumer_positions(self.core.directory.records),
+            on_fault=self._around.on_fault,
+        )
+        self._pruner.start()
 
     def _describe(self, core: MarketCore) -> list[NodeStatus]:
         host = self.config.listen_address()[0]
