@@ -20,8 +20,10 @@ from exchange.model.enums import CancelReason
 from exchange.model.event import AdminRejected, CancelRejected, Event, Rejected
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.reject import RejectReason as R
+from exchange.model.retirement import IdWindow, SetIdWindow
+from exchange.model.risk_command import BustTrade
 from exchange.model.transfer import Transfer, TransferLeg
-from tests.recorder import ABC, Recorder, buy, order
+from tests.recorder import ABC, Recorder, buy, order, sell
 
 FOLDER = Path(__file__).parent / "scenarios"
 ENGINE = Path(__file__).parents[1] / "exchange" / "engine"
@@ -40,6 +42,12 @@ def _without_ids_left(venue: Recorder) -> list[Event]:
     state.last_member_id = c.UNKNOWN_ID - 1
     venue.engine.restore(encode_state(state))
     return venue.send(c.CreateMember("m9", venue.request_id(), "op"))
+
+
+def _bust_of_a_retired_trade(venue: Recorder) -> list[Event]:
+    venue.send(SetIdWindow(IdWindow(0, 0, 1), "w", "op"))
+    venue.send(buy(1, "b", 10, 1_000), sell(2, "s", 10, 1_000))
+    return venue.send(BustTrade(1, "x", "op", "why"))
 
 
 def _rescaled(venue: Recorder) -> list[Event]:
@@ -68,6 +76,7 @@ CASES: dict[R, Callable[[Recorder], list[Event]]] = {
     R.INVALID_NAME: lambda v: v.send(c.CreateMember("no name", v.request_id(), "op")),
     R.NAME_EXISTS: lambda v: v.send(c.CreateMember("m1", v.request_id(), "op")),
     R.LIMIT_REACHED: _without_ids_left,
+    R.TRADE_RETIRED: _bust_of_a_retired_trade,
     R.POSITIONS_EXIST: _rescaled,
     R.UNKNOWN_RECORD: lambda v: v.send(DeleteRecord(-1, "n", "k", "x", "op")),
     R.VERSION_MISMATCH: lambda v: v.send(PutRecord(7, "n", "k", b"", "x", "op")),

@@ -12,12 +12,14 @@ import xxhash
 
 from exchange.engine.capture import Capture, SnapshotBytes
 from exchange.engine.dark_views import DarkView
+from exchange.engine.retirement_views import RetiredId, Usage
 from exchange.engine.risk_pages import BEGINNING, RiskPlace
 from exchange.engine.risk_views import PortfolioView, RiskView, TradeView
 from exchange.model.event import OrderState
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.record_store import StoredRecord
 from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.trade_record import TradeRecord
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 
 REFERENCE = "reference"
@@ -227,7 +229,7 @@ class Engine(Protocol):
         """(session_id, member_id) of every open client session, by id."""
 
     def order(self, order_id: int) -> OrderView | None:
-        """An order of this trading day, live or done."""
+        """An order of this trading day, live or done, unless it was retired."""
 
     def order_by_cl_ord_id(self, member_id: int, cl_ord_id: str) -> OrderView | None:
         """The order that any cl_ord_id used today names; also a refused one (order_id 0)."""
@@ -236,6 +238,20 @@ class Engine(Protocol):
         self, member_id: int, instrument_id: int, after_order_id: int, limit: int, *, live: bool
     ) -> list[OrderView]:
         """Orders by order_id, of a member and an instrument (0 = any), at most `limit`."""
+
+    def retired_id(self, member_id: int, cl_ord_id: str) -> RetiredId | None:
+        """The compact record of a client order id that was retired."""
+
+    def retired_orders(
+        self, member_id: int, instrument_id: int, after_order_id: int, limit: int
+    ) -> list[RetiredId]:
+        """As `orders`, of the retired orders whose last id is still in the id window."""
+
+    def trade_record(self, trade_id: int) -> TradeRecord | None:
+        """A recent or recalled trade, with everything that a bust needs."""
+
+    def usage(self) -> Usage:
+        """The id window and the size of the tables."""
 
     def depth(self, instrument_id: int, levels: int) -> DepthView | None:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""

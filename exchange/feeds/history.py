@@ -275,6 +275,15 @@ class History(Generic[R]):
         rows = self._scan(b"T", instrument_id, before_trade_id - 1, limit, reverse=True)
         return [SEQ_VALUE.unpack(value)[0] for _, value in rows]
 
+    def order_batches(self, page: int, seq: int, limit: int) -> list[tuple[int, bytes]]:
+        """first_seq and marked ids of the batches from `seq` on that mark a page of orders."""
+        return self._scan(b"O", page, seq, limit)
+
+    def retiring_batch(self, trade_id: int) -> EventBatch | None:
+        """The only batch that can hold the record of a retired trade."""
+        rows = self._scan(b"X", 0, trade_id, 1, reverse=True)
+        return self.batch_at(SEQ_VALUE.unpack(rows[0][1])[0]) if rows else None
+
     def revisions(self, instrument_id: int, oldest: int, newest: int) -> dict[int, Revision]:
         """Busts and corrections of an instrument's trades `oldest` .. `newest`, by id."""
         found: dict[int, Revision] = {}

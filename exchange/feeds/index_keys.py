@@ -8,18 +8,24 @@
 |                                                    | price, qty i64 | bust or last correction |
 | "M" member_id u32 first_seq of the batch u64       | empty          | batches of a member     |
 | "A" account_id u32 first_seq of the batch u64      | empty          | what moved it but trades|
+| "O" page of order ids u32, first_seq u64           | ids, u16 each  | `order_marks.py`        |
+| "X" 0 u32, first trade id that it retires u64      | first_seq u64  | records of old trades   |
 """
 
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterator
+from itertools import islice
 from typing import NamedTuple
 
 from exchange.feeds.ports import IndexKeys
 from exchange.model.batch import EventBatch
+from exchange.model.codec import RECORD_HEAD_SIZE, event_spans
 from exchange.model.enums import ExecType
-from exchange.model.event import Event, Trade
+from exchange.model.event import Event, EventKind, Trade
 from exchange.model.event_scan import kinds_of
+from exchange.model.order_marks import order_marks
 from exchange.model.risk_event import (
     CashAdjusted,
     PositionAdjusted,
@@ -96,4 +102,17 @@ def index_keys(batch: EventBatch) -> IndexKeys:
     keys.extend(revised.items())
     for kind, owners in ((b"M", concerned.members), (b"A", concerned.accounts)):
         keys += [(KEY.pack(kind, owner, head.first_seq), b"") for owner in owners]
+    keys += [
+        (KEY.pack(b"O", page, head.first_seq), slots) for page, slots, _ in order_marks(batch.raw)
+    ]
+    for first_trade_id, _ in islice(retired_trades(batch), 1):
+        keys.append((KEY.pack(b"X", 0, first_trade_id), SEQ_VALUE.pack(head.first_seq)))
     return keys
+
+
+def retired_trades(batch: EventBatch) -> Iterator[tuple[int, int]]:
+    """First trade id and offset of each TradesRetired event; they come first in a batch."""
+    for kind, offset, _ in event_spans(batch.raw):
+        if kind != EventKind.TRADES_RETIRED:
+            return
+        yield struct.unpack_from("<Q", batch.raw, offset + RECORD_HEAD_SIZE)[0], offset

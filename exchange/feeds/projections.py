@@ -18,6 +18,7 @@ from exchange.feeds.history import History
 from exchange.feeds.indications import IndicationFeed
 from exchange.feeds.order_books import OrderBooks
 from exchange.feeds.read_scheduler import Turns
+from exchange.feeds.retired import RetiredWork
 from exchange.feeds.statistics import Statistics
 from exchange.feeds.status_feed import StatusFeed
 from exchange.feeds.trades import TradeFeed
@@ -40,6 +41,7 @@ class Projections:
         self.indications = IndicationFeed()
         self.account_history = AccountHistory(history, self.turns)
         self.events = EventFeed()
+        self.retired = RetiredWork(history, self.turns)
         self._live = (
             self.events,
             self.books,

@@ -8,6 +8,15 @@
 
 namespace lockstep {
 
+inline constexpr uint32_t kIdsPerMember = 5000000;
+inline constexpr uint32_t kHorizonS = 300;
+inline constexpr uint32_t kRecent = 32768;
+inline constexpr uint32_t kHorizonSMax = 86400;
+inline constexpr uint32_t kRecentMax = 1000000;
+inline constexpr uint32_t kRunMax = 1024;
+inline constexpr uint32_t kTradesPerEvent = 64;
+inline constexpr uint32_t kManyRequests = 100000;
+inline constexpr uint32_t kDarkTrade = 4;
 inline constexpr uint32_t kRules8 = 8;
 inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kNewestRules = 9;
@@ -127,9 +136,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 680 || v == 681 || v == 682; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -151,14 +160,14 @@ enum : int { CALLED_ = 1, MET_ = 2, LIQUIDATED_ = 3 };
 constexpr bool is_MarginCallStatus(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, ACTIVATE_RULES_ = 90 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 90; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 90 || v == 91 || v == 92 || v == 93; }
 
 namespace EventKind {
-enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, RULES_ACTIVATED_ = 90, REQUEUED_ = 99 };
+enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
 }
-constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 90 || v == 99; }
+constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 90 || v == 91 || v == 92 || v == 93 || v == 99; }
 
 struct NewOrder {
   uint32_t member_id{};
@@ -1815,6 +1824,223 @@ inline bool get(In& in, ActivateRules& r) {
   return true;
 }
 
+struct IdWindow {
+  uint32_t ids_per_member{};
+  uint32_t horizon_s{};
+  uint32_t recent{};
+  bool operator==(const IdWindow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const IdWindow& r) {
+  out.u32(r.ids_per_member);
+  out.u32(r.horizon_s);
+  out.u32(r.recent);
+}
+inline bool get(In& in, IdWindow& r) {
+  if (!in.need(12, "IdWindow")) return false;
+  r.ids_per_member = load<uint32_t>(in.at());
+  r.horizon_s = load<uint32_t>(in.at() + 4);
+  r.recent = load<uint32_t>(in.at() + 8);
+  in.skip(12);
+  return true;
+}
+
+struct SetIdWindow {
+  IdWindow window{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const SetIdWindow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const SetIdWindow& r) {
+  put(out, r.window);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, SetIdWindow& r) {
+  if (!in.need(0, "SetIdWindow")) return false;
+  if (!get(in, r.window)) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct TradeRecord {
+  uint64_t trade_id{};
+  uint32_t instrument_id{};
+  int64_t price{};
+  int64_t qty{};
+  uint8_t aggressor{};
+  uint8_t status{};
+  uint8_t is_future{};
+  uint8_t day_trades{};
+  int64_t executed_price{};
+  int64_t executed_qty{};
+  uint64_t scale{};
+  uint64_t buy_order_id{};
+  uint64_t sell_order_id{};
+  uint32_t buy_account_id{};
+  uint32_t sell_account_id{};
+  Int256 buy_realised{};
+  Int256 sell_realised{};
+  Int256 buy_fee{};
+  Int256 sell_fee{};
+  std::string_view currency{};
+  bool operator==(const TradeRecord&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const TradeRecord& r) {
+  out.u64(r.trade_id);
+  out.u32(r.instrument_id);
+  out.i64(r.price);
+  out.i64(r.qty);
+  out.u8(r.aggressor);
+  out.u8(r.status);
+  out.u8(r.is_future);
+  out.u8(r.day_trades);
+  out.i64(r.executed_price);
+  out.i64(r.executed_qty);
+  out.u64(r.scale);
+  out.u64(r.buy_order_id);
+  out.u64(r.sell_order_id);
+  out.u32(r.buy_account_id);
+  out.u32(r.sell_account_id);
+  out.i256(r.buy_realised);
+  out.i256(r.sell_realised);
+  out.i256(r.buy_fee);
+  out.i256(r.sell_fee);
+  out.str(r.currency);
+}
+inline bool get(In& in, TradeRecord& r) {
+  if (!in.need(208, "TradeRecord")) return false;
+  r.trade_id = load<uint64_t>(in.at());
+  r.instrument_id = load<uint32_t>(in.at() + 8);
+  r.price = load<int64_t>(in.at() + 12);
+  r.qty = load<int64_t>(in.at() + 20);
+  r.aggressor = load<uint8_t>(in.at() + 28);
+  r.status = load<uint8_t>(in.at() + 29);
+  r.is_future = load<uint8_t>(in.at() + 30);
+  r.day_trades = load<uint8_t>(in.at() + 31);
+  r.executed_price = load<int64_t>(in.at() + 32);
+  r.executed_qty = load<int64_t>(in.at() + 40);
+  r.scale = load<uint64_t>(in.at() + 48);
+  r.buy_order_id = load<uint64_t>(in.at() + 56);
+  r.sell_order_id = load<uint64_t>(in.at() + 64);
+  r.buy_account_id = load<uint32_t>(in.at() + 72);
+  r.sell_account_id = load<uint32_t>(in.at() + 76);
+  r.buy_realised = load<Int256>(in.at() + 80);
+  r.sell_realised = load<Int256>(in.at() + 112);
+  r.buy_fee = load<Int256>(in.at() + 144);
+  r.sell_fee = load<Int256>(in.at() + 176);
+  in.skip(208);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
+
+struct RecallTrade {
+  TradeRecord record{};
+  bool operator==(const RecallTrade&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RecallTrade& r) {
+  put(out, r.record);
+}
+inline bool get(In& in, RecallTrade& r) {
+  if (!in.need(0, "RecallTrade")) return false;
+  if (!get(in, r.record)) return false;
+  return true;
+}
+
+struct OrderState {
+  uint64_t order_id{};
+  uint32_t member_id{};
+  uint32_t account_id{};
+  uint32_t instrument_id{};
+  uint32_t session_id{};
+  uint8_t side{};
+  uint8_t ord_type{};
+  uint8_t time_in_force{};
+  uint8_t stp{};
+  uint8_t ord_status{};
+  uint16_t flags{};
+  int64_t order_qty{};
+  int64_t cum_qty{};
+  int64_t leaves_qty{};
+  int64_t price{};
+  uint64_t expire_ts_ns{};
+  u128 cum_notional{};
+  std::string_view cl_ord_id{};
+  bool operator==(const OrderState&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const OrderState& r) {
+  out.u64(r.order_id);
+  out.u32(r.member_id);
+  out.u32(r.account_id);
+  out.u32(r.instrument_id);
+  out.u32(r.session_id);
+  out.u8(r.side);
+  out.u8(r.ord_type);
+  out.u8(r.time_in_force);
+  out.u8(r.stp);
+  out.u8(r.ord_status);
+  out.u16(r.flags);
+  out.i64(r.order_qty);
+  out.i64(r.cum_qty);
+  out.i64(r.leaves_qty);
+  out.i64(r.price);
+  out.u64(r.expire_ts_ns);
+  out.u128(r.cum_notional);
+  out.str(r.cl_ord_id);
+}
+inline bool get(In& in, OrderState& r) {
+  if (!in.need(87, "OrderState")) return false;
+  r.order_id = load<uint64_t>(in.at());
+  r.member_id = load<uint32_t>(in.at() + 8);
+  r.account_id = load<uint32_t>(in.at() + 12);
+  r.instrument_id = load<uint32_t>(in.at() + 16);
+  r.session_id = load<uint32_t>(in.at() + 20);
+  r.side = load<uint8_t>(in.at() + 24);
+  r.ord_type = load<uint8_t>(in.at() + 25);
+  r.time_in_force = load<uint8_t>(in.at() + 26);
+  r.stp = load<uint8_t>(in.at() + 27);
+  r.ord_status = load<uint8_t>(in.at() + 28);
+  r.flags = load<uint16_t>(in.at() + 29);
+  r.order_qty = load<int64_t>(in.at() + 31);
+  r.cum_qty = load<int64_t>(in.at() + 39);
+  r.leaves_qty = load<int64_t>(in.at() + 47);
+  r.price = load<int64_t>(in.at() + 55);
+  r.expire_ts_ns = load<uint64_t>(in.at() + 63);
+  r.cum_notional = load<u128>(in.at() + 71);
+  in.skip(87);
+  if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
+  return true;
+}
+
+struct RecallOrder {
+  OrderState order{};
+  uint64_t entry_ts_ns{};
+  uint64_t last_ts_ns{};
+  OrderTerms terms{};
+  bool operator==(const RecallOrder&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RecallOrder& r) {
+  out.u64(r.entry_ts_ns);
+  out.u64(r.last_ts_ns);
+  put(out, r.order);
+  put(out, r.terms);
+}
+inline bool get(In& in, RecallOrder& r) {
+  if (!in.need(16, "RecallOrder")) return false;
+  r.entry_ts_ns = load<uint64_t>(in.at());
+  r.last_ts_ns = load<uint64_t>(in.at() + 8);
+  in.skip(16);
+  if (!get(in, r.order)) return false;
+  if (!get(in, r.terms)) return false;
+  return true;
+}
+
 struct PutRecord {
   int64_t expected_version{};
   std::string_view namespace_{};
@@ -1971,72 +2197,6 @@ inline bool get(In& in, SetWithdrawalHold& r) {
   if (!get(in, r.hold)) return false;
   if (!in.str(r.request_id, 36, true, "request_id")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
-  return true;
-}
-
-struct OrderState {
-  uint64_t order_id{};
-  uint32_t member_id{};
-  uint32_t account_id{};
-  uint32_t instrument_id{};
-  uint32_t session_id{};
-  uint8_t side{};
-  uint8_t ord_type{};
-  uint8_t time_in_force{};
-  uint8_t stp{};
-  uint8_t ord_status{};
-  uint16_t flags{};
-  int64_t order_qty{};
-  int64_t cum_qty{};
-  int64_t leaves_qty{};
-  int64_t price{};
-  uint64_t expire_ts_ns{};
-  u128 cum_notional{};
-  std::string_view cl_ord_id{};
-  bool operator==(const OrderState&) const = default;
-};
-
-[[gnu::always_inline]] inline void put(Pen& out, const OrderState& r) {
-  out.u64(r.order_id);
-  out.u32(r.member_id);
-  out.u32(r.account_id);
-  out.u32(r.instrument_id);
-  out.u32(r.session_id);
-  out.u8(r.side);
-  out.u8(r.ord_type);
-  out.u8(r.time_in_force);
-  out.u8(r.stp);
-  out.u8(r.ord_status);
-  out.u16(r.flags);
-  out.i64(r.order_qty);
-  out.i64(r.cum_qty);
-  out.i64(r.leaves_qty);
-  out.i64(r.price);
-  out.u64(r.expire_ts_ns);
-  out.u128(r.cum_notional);
-  out.str(r.cl_ord_id);
-}
-inline bool get(In& in, OrderState& r) {
-  if (!in.need(87, "OrderState")) return false;
-  r.order_id = load<uint64_t>(in.at());
-  r.member_id = load<uint32_t>(in.at() + 8);
-  r.account_id = load<uint32_t>(in.at() + 12);
-  r.instrument_id = load<uint32_t>(in.at() + 16);
-  r.session_id = load<uint32_t>(in.at() + 20);
-  r.side = load<uint8_t>(in.at() + 24);
-  r.ord_type = load<uint8_t>(in.at() + 25);
-  r.time_in_force = load<uint8_t>(in.at() + 26);
-  r.stp = load<uint8_t>(in.at() + 27);
-  r.ord_status = load<uint8_t>(in.at() + 28);
-  r.flags = load<uint16_t>(in.at() + 29);
-  r.order_qty = load<int64_t>(in.at() + 31);
-  r.cum_qty = load<int64_t>(in.at() + 39);
-  r.leaves_qty = load<int64_t>(in.at() + 47);
-  r.price = load<int64_t>(in.at() + 55);
-  r.expire_ts_ns = load<uint64_t>(in.at() + 63);
-  r.cum_notional = load<u128>(in.at() + 71);
-  in.skip(87);
-  if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   return true;
 }
 
@@ -3433,6 +3593,72 @@ inline bool get(In& in, RulesActivated& r) {
   return true;
 }
 
+struct IdWindowChanged {
+  IdWindow window{};
+  bool operator==(const IdWindowChanged&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const IdWindowChanged& r) {
+  put(out, r.window);
+}
+inline bool get(In& in, IdWindowChanged& r) {
+  if (!in.need(0, "IdWindowChanged")) return false;
+  if (!get(in, r.window)) return false;
+  return true;
+}
+
+struct RetiredRetry {
+  uint8_t outcome{};
+  uint16_t reason{};
+  OrderState order{};
+  std::string_view cl_ord_id{};
+  std::string_view orig_cl_ord_id{};
+  bool operator==(const RetiredRetry&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RetiredRetry& r) {
+  out.u8(r.outcome);
+  out.u16(r.reason);
+  put(out, r.order);
+  out.str(r.cl_ord_id);
+  out.str(r.orig_cl_ord_id);
+}
+inline bool get(In& in, RetiredRetry& r) {
+  if (!in.need(3, "RetiredRetry")) return false;
+  r.outcome = load<uint8_t>(in.at());
+  r.reason = load<uint16_t>(in.at() + 1);
+  in.skip(3);
+  if (!get(in, r.order)) return false;
+  if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
+  if (!in.str(r.orig_cl_ord_id, 36, true, "orig_cl_ord_id")) return false;
+  return true;
+}
+
+struct TradesRetired {
+  uint64_t first_trade_id{};
+  std::vector<TradeRecord> trades{};
+  bool operator==(const TradesRetired&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const TradesRetired& r) {
+  out.u64(r.first_trade_id);
+  out.u16(static_cast<uint16_t>(r.trades.size()));
+  for (const auto& item : r.trades) put(out, item);
+}
+inline bool get(In& in, TradesRetired& r) {
+  if (!in.need(8, "TradesRetired")) return false;
+  r.first_trade_id = load<uint64_t>(in.at());
+  in.skip(8);
+  {
+    int count = in.count("TradeRecord");
+    if (count < 0) return false;
+    r.trades.resize(static_cast<size_t>(count));
+    for (auto& each : r.trades)
+      if (!get(in, each)) return false;
+  }
+  return true;
+}
+
 struct Requeued {
   uint32_t instrument_id{};
   uint64_t order_id{};
@@ -4071,78 +4297,6 @@ inline bool get(In& in, HoldingRow& r) {
   return true;
 }
 
-struct TradeRecord {
-  uint64_t trade_id{};
-  uint32_t instrument_id{};
-  int64_t price{};
-  int64_t qty{};
-  uint8_t aggressor{};
-  uint8_t status{};
-  uint8_t is_future{};
-  uint8_t day_trades{};
-  int64_t executed_price{};
-  int64_t executed_qty{};
-  uint64_t scale{};
-  uint64_t buy_order_id{};
-  uint64_t sell_order_id{};
-  uint32_t buy_account_id{};
-  uint32_t sell_account_id{};
-  Int256 buy_realised{};
-  Int256 sell_realised{};
-  Int256 buy_fee{};
-  Int256 sell_fee{};
-  std::string_view currency{};
-  bool operator==(const TradeRecord&) const = default;
-};
-
-[[gnu::always_inline]] inline void put(Pen& out, const TradeRecord& r) {
-  out.u64(r.trade_id);
-  out.u32(r.instrument_id);
-  out.i64(r.price);
-  out.i64(r.qty);
-  out.u8(r.aggressor);
-  out.u8(r.status);
-  out.u8(r.is_future);
-  out.u8(r.day_trades);
-  out.i64(r.executed_price);
-  out.i64(r.executed_qty);
-  out.u64(r.scale);
-  out.u64(r.buy_order_id);
-  out.u64(r.sell_order_id);
-  out.u32(r.buy_account_id);
-  out.u32(r.sell_account_id);
-  out.i256(r.buy_realised);
-  out.i256(r.sell_realised);
-  out.i256(r.buy_fee);
-  out.i256(r.sell_fee);
-  out.str(r.currency);
-}
-inline bool get(In& in, TradeRecord& r) {
-  if (!in.need(208, "TradeRecord")) return false;
-  r.trade_id = load<uint64_t>(in.at());
-  r.instrument_id = load<uint32_t>(in.at() + 8);
-  r.price = load<int64_t>(in.at() + 12);
-  r.qty = load<int64_t>(in.at() + 20);
-  r.aggressor = load<uint8_t>(in.at() + 28);
-  r.status = load<uint8_t>(in.at() + 29);
-  r.is_future = load<uint8_t>(in.at() + 30);
-  r.day_trades = load<uint8_t>(in.at() + 31);
-  r.executed_price = load<int64_t>(in.at() + 32);
-  r.executed_qty = load<int64_t>(in.at() + 40);
-  r.scale = load<uint64_t>(in.at() + 48);
-  r.buy_order_id = load<uint64_t>(in.at() + 56);
-  r.sell_order_id = load<uint64_t>(in.at() + 64);
-  r.buy_account_id = load<uint32_t>(in.at() + 72);
-  r.sell_account_id = load<uint32_t>(in.at() + 76);
-  r.buy_realised = load<Int256>(in.at() + 80);
-  r.sell_realised = load<Int256>(in.at() + 112);
-  r.buy_fee = load<Int256>(in.at() + 144);
-  r.sell_fee = load<Int256>(in.at() + 176);
-  in.skip(208);
-  if (!in.str(r.currency, 32, true, "currency")) return false;
-  return true;
-}
-
 struct BucketRow {
   uint8_t of_session{};
   uint32_t target_id{};
@@ -4275,6 +4429,142 @@ inline bool get(In& in, DarkBookRow& r) {
   r.indicated_sell_qty = load<int64_t>(in.at() + 40);
   in.skip(48);
   if (!get(in, r.rules)) return false;
+  return true;
+}
+
+struct WindowRow {
+  IdWindow id_window{};
+  uint64_t day_start_ns{};
+  uint64_t carried_ns{};
+  uint64_t oldest_trade_id{};
+  uint64_t day_first_trade_id{};
+  bool operator==(const WindowRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const WindowRow& r) {
+  out.u64(r.day_start_ns);
+  out.u64(r.carried_ns);
+  out.u64(r.oldest_trade_id);
+  out.u64(r.day_first_trade_id);
+  put(out, r.id_window);
+}
+inline bool get(In& in, WindowRow& r) {
+  if (!in.need(32, "WindowRow")) return false;
+  r.day_start_ns = load<uint64_t>(in.at());
+  r.carried_ns = load<uint64_t>(in.at() + 8);
+  r.oldest_trade_id = load<uint64_t>(in.at() + 16);
+  r.day_first_trade_id = load<uint64_t>(in.at() + 24);
+  in.skip(32);
+  if (!get(in, r.id_window)) return false;
+  return true;
+}
+
+struct PairRow {
+  uint64_t key{};
+  uint64_t value{};
+  bool operator==(const PairRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const PairRow& r) {
+  out.u64(r.key);
+  out.u64(r.value);
+}
+inline bool get(In& in, PairRow& r) {
+  if (!in.need(16, "PairRow")) return false;
+  r.key = load<uint64_t>(in.at());
+  r.value = load<uint64_t>(in.at() + 8);
+  in.skip(16);
+  return true;
+}
+
+struct RecentRow {
+  uint64_t ts_ns{};
+  uint32_t member_id{};
+  std::string_view cl_ord_id{};
+  bool operator==(const RecentRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RecentRow& r) {
+  out.u64(r.ts_ns);
+  out.u32(r.member_id);
+  out.str(r.cl_ord_id);
+}
+inline bool get(In& in, RecentRow& r) {
+  if (!in.need(12, "RecentRow")) return false;
+  r.ts_ns = load<uint64_t>(in.at());
+  r.member_id = load<uint32_t>(in.at() + 8);
+  in.skip(12);
+  if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
+  return true;
+}
+
+struct RetiredId {
+  uint64_t key{};
+  uint32_t fingerprint{};
+  uint8_t outcome{};
+  uint16_t reason{};
+  uint64_t ref{};
+  uint8_t is_aged{};
+  uint8_t ord_status{};
+  uint32_t instrument_id{};
+  uint8_t is_day_trade{};
+  bool operator==(const RetiredId&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RetiredId& r) {
+  out.u64(r.key);
+  out.u32(r.fingerprint);
+  out.u8(r.outcome);
+  out.u16(r.reason);
+  out.u64(r.ref);
+  out.u8(r.is_aged);
+  out.u8(r.ord_status);
+  out.u32(r.instrument_id);
+  out.u8(r.is_day_trade);
+}
+inline bool get(In& in, RetiredId& r) {
+  if (!in.need(30, "RetiredId")) return false;
+  r.key = load<uint64_t>(in.at());
+  r.fingerprint = load<uint32_t>(in.at() + 8);
+  r.outcome = load<uint8_t>(in.at() + 12);
+  r.reason = load<uint16_t>(in.at() + 13);
+  r.ref = load<uint64_t>(in.at() + 15);
+  r.is_aged = load<uint8_t>(in.at() + 23);
+  r.ord_status = load<uint8_t>(in.at() + 24);
+  r.instrument_id = load<uint32_t>(in.at() + 25);
+  r.is_day_trade = load<uint8_t>(in.at() + 29);
+  in.skip(30);
+  return true;
+}
+
+struct RunRow {
+  uint32_t member_id{};
+  uint64_t second{};
+  uint8_t is_released{};
+  std::vector<RetiredId> records{};
+  bool operator==(const RunRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const RunRow& r) {
+  out.u32(r.member_id);
+  out.u64(r.second);
+  out.u8(r.is_released);
+  out.u16(static_cast<uint16_t>(r.records.size()));
+  for (const auto& item : r.records) put(out, item);
+}
+inline bool get(In& in, RunRow& r) {
+  if (!in.need(13, "RunRow")) return false;
+  r.member_id = load<uint32_t>(in.at());
+  r.second = load<uint64_t>(in.at() + 4);
+  r.is_released = load<uint8_t>(in.at() + 12);
+  in.skip(13);
+  {
+    int count = in.count("RetiredId");
+    if (count < 0) return false;
+    r.records.resize(static_cast<size_t>(count));
+    for (auto& each : r.records)
+      if (!get(in, each)) return false;
+  }
   return true;
 }
 
@@ -4575,6 +4865,60 @@ inline bool get(In& in, VenueCashRow& r) {
   return true;
 }
 
+struct Usage {
+  IdWindow window{};
+  uint64_t orders{};
+  uint64_t full_ids{};
+  uint64_t retired_ids{};
+  uint64_t trades{};
+  uint64_t requests{};
+  uint64_t records{};
+  uint64_t record_bytes{};
+  uint64_t sessions{};
+  uint32_t busiest_member_id{};
+  uint64_t busiest_ids{};
+  uint64_t oldest_trade_id{};
+  uint64_t first_recent_trade_id{};
+  uint64_t day_start_ns{};
+  bool operator==(const Usage&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const Usage& r) {
+  out.u64(r.orders);
+  out.u64(r.full_ids);
+  out.u64(r.retired_ids);
+  out.u64(r.trades);
+  out.u64(r.requests);
+  out.u64(r.records);
+  out.u64(r.record_bytes);
+  out.u64(r.sessions);
+  out.u32(r.busiest_member_id);
+  out.u64(r.busiest_ids);
+  out.u64(r.oldest_trade_id);
+  out.u64(r.first_recent_trade_id);
+  out.u64(r.day_start_ns);
+  put(out, r.window);
+}
+inline bool get(In& in, Usage& r) {
+  if (!in.need(100, "Usage")) return false;
+  r.orders = load<uint64_t>(in.at());
+  r.full_ids = load<uint64_t>(in.at() + 8);
+  r.retired_ids = load<uint64_t>(in.at() + 16);
+  r.trades = load<uint64_t>(in.at() + 24);
+  r.requests = load<uint64_t>(in.at() + 32);
+  r.records = load<uint64_t>(in.at() + 40);
+  r.record_bytes = load<uint64_t>(in.at() + 48);
+  r.sessions = load<uint64_t>(in.at() + 56);
+  r.busiest_member_id = load<uint32_t>(in.at() + 64);
+  r.busiest_ids = load<uint64_t>(in.at() + 68);
+  r.oldest_trade_id = load<uint64_t>(in.at() + 76);
+  r.first_recent_trade_id = load<uint64_t>(in.at() + 84);
+  r.day_start_ns = load<uint64_t>(in.at() + 92);
+  in.skip(100);
+  if (!get(in, r.window)) return false;
+  return true;
+}
+
 constexpr uint8_t kind_of(const Accepted*) { return 1; }
 constexpr uint8_t kind_of(const Rejected*) { return 2; }
 constexpr uint8_t kind_of(const Trade*) { return 3; }
@@ -4629,6 +4973,9 @@ constexpr uint8_t kind_of(const DarkRulesChanged*) { return 70; }
 constexpr uint8_t kind_of(const DarkIndication*) { return 71; }
 constexpr uint8_t kind_of(const DarkCrossed*) { return 72; }
 constexpr uint8_t kind_of(const RulesActivated*) { return 90; }
+constexpr uint8_t kind_of(const IdWindowChanged*) { return 91; }
+constexpr uint8_t kind_of(const RetiredRetry*) { return 92; }
+constexpr uint8_t kind_of(const TradesRetired*) { return 93; }
 constexpr uint8_t kind_of(const Requeued*) { return 99; }
 constexpr uint8_t kind_of(const RecordChanged*) { return 100; }
 constexpr uint8_t kind_of(const WithdrawalHoldChanged*) { return 101; }
@@ -4896,6 +5243,28 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
     case 90: {
       ActivateRules command;
       if (!get(in, command) || !in.at_end("ActivateRules")) return false;
+      visit(command);
+      return true;
+    }
+    case 91: {
+      if (rules_version < 9) break;
+      SetIdWindow command;
+      if (!get(in, command) || !in.at_end("SetIdWindow")) return false;
+      visit(command);
+      return true;
+    }
+    case 92: {
+      if (rules_version < 9) break;
+      RecallTrade command;
+      if (!get(in, command) || !in.at_end("RecallTrade")) return false;
+      visit(command);
+      return true;
+    }
+    case 93: {
+      if (rules_version < 9) break;
+      in.extended = rules_version >= kRules9;
+      RecallOrder command;
+      if (!get(in, command) || !in.at_end("RecallOrder")) return false;
       visit(command);
       return true;
     }

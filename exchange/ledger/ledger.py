@@ -19,7 +19,7 @@ from exchange.ledger.accounts import FIRST, Kind, LedgerAccount, Place, Posting,
 from exchange.ledger.postings import Terms, terms_of, transaction_of
 from exchange.ledger.reported_trades import ToldTrades
 from exchange.model.batch import EventBatch
-from exchange.model.event import Event, InstrumentChanged, Trade, TradingDayChanged
+from exchange.model.event import Event, InstrumentChanged, Trade
 from exchange.model.event_scan import kinds_of, trade_fingerprint
 from exchange.model.risk_event import (
     CashAdjusted,
@@ -37,7 +37,6 @@ _NEWS = (
     CashAdjusted,
     PositionAdjusted,
     InstrumentChanged,
-    TradingDayChanged,
 )
 _TRADING = kinds_of(*_TRADES)
 _OTHERS = kinds_of(*_NEWS)
@@ -64,7 +63,7 @@ class Ledger:
         self._terms: dict[int, Terms] = {}
         self._told = ToldTrades()
         self._fresh: dict[int, FreshTrade] = {}
-        self._knows_the_day = True
+        self._from_genesis = True
         self.seq = 0
         self.transaction_count = 0
 
@@ -77,7 +76,7 @@ class Ledger:
         """
         self._books.clear()
         self._told = ToldTrades()
-        self._knows_the_day = engine.next_event_seq == 1
+        self._from_genesis = engine.next_event_seq == 1
         self.seq = engine.next_event_seq - 1
         self._terms = {
             row.instrument.instrument_id: terms_of(row.instrument) for row in engine.instruments()
@@ -116,10 +115,6 @@ class Ledger:
                 case InstrumentChanged(instrument=instrument):
                     # Trades of before are final if it changes what a unit is worth.
                     self._terms[instrument.instrument_id] = terms_of(instrument)
-                case TradingDayChanged():
-                    self._tell_fresh()
-                    self._told.end_day()
-                    self._knows_the_day = True
                 case _:
                     self._book(event)
         self._tell_fresh()
@@ -241,8 +236,10 @@ class Ledger:
     def _revise(self, event: TradeBusted | TradeCorrected) -> None:
         """Hold a bust or correction against the trade as it stands, and note what it is now."""
         self._tell_fresh()
-        if not self._told.knows(event.trade_id) and not self._knows_the_day:
-            return  # traded before the books were opened
+        next_id = self._told.next_id
+        is_past = event.trade_id < next_id if next_id else not self._from_genesis
+        if is_past and not self._told.knows(event.trade_id):
+            return  # traded long ago, or before the books were opened
         accounts = event.buy.account_id, event.sell.account_id
         fees = event.buy_fee, event.sell_fee
         if isinstance(event, TradeCorrected):

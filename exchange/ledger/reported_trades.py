@@ -6,6 +6,9 @@ from array import array
 
 from exchange.errors import InvariantViolation
 
+KEPT = 1 << 16
+"""Fingerprints of at least this many newest trades are kept; older busts go unchecked."""
+
 
 class ToldTrades:
     """Fingerprints (`trade_fingerprint`) by trade id; ids count up by one."""
@@ -31,9 +34,12 @@ class ToldTrades:
                 "ledger_trade_told_once", trade_id=first_id, next_trade_id=self.next_id
             )
         self._prints.frombytes(prints)
+        if len(self._prints) > 2 * KEPT:
+            self._first_id = self.next_id - KEPT
+            del self._prints[:-KEPT]
 
     def knows(self, trade_id: int) -> bool:
-        """Whether the trade was told since the day began, or since this began to listen."""
+        """Whether the fingerprint of a trade is kept."""
         return self._first_id <= trade_id < self.next_id
 
     def revise(self, trade_id: int, former: int, now: int) -> bool:
@@ -43,8 +49,3 @@ class ToldTrades:
             return False
         self._prints[place] = now
         return True
-
-    def end_day(self) -> None:
-        """Forget all of them: they stand for good (R9.4)."""
-        self._first_id = self.next_id
-        del self._prints[:]

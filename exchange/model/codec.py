@@ -254,6 +254,19 @@ def decode_batch(batch: bytes) -> tuple[BatchHead, list[EventRecord]]:
     return head, events
 
 
+def event_spans(batch: bytes) -> Iterator[tuple[int, int, int]]:
+    """Kind, start and end of each event record of a batch, its head included."""
+    for kind, _, _, start, end in _split(batch, BATCH_HEAD_SIZE):
+        yield kind, start - RECORD_HEAD_SIZE, end
+
+
+def event_at(batch: bytes, offset: int) -> Event:
+    """The event whose record starts at an offset of a batch."""
+    kind, _, _, start, end = next(_split(batch, offset))
+    event: Event = EVENTS[kind].decode(batch, start, end)
+    return event
+
+
 def _split(data: bytes, at: int) -> Iterator[tuple[int, int, int, int, int]]:
     """Walk record heads: kind, version, session_id or command_no, content start, content end."""
     stop = len(data)

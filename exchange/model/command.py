@@ -19,6 +19,7 @@ from exchange.model.corporate_action import SplitInstrument
 from exchange.model.dark import SetDarkRules
 from exchange.model.instrument import BASIC_FIELDS, Instrument
 from exchange.model.record_store import DeleteRecord, PutRecord
+from exchange.model.retirement import RetirementCommand
 from exchange.model.risk_command import RiskCommand
 from exchange.model.rules_version import ActivateRules
 from exchange.model.terms import ChangedTerms, OrderTerms
@@ -82,6 +83,9 @@ class CommandKind(IntEnum):
     SET_WITHDRAWAL_HOLD = 103
 
     ACTIVATE_RULES = 90
+    SET_ID_WINDOW = 91
+    RECALL_TRADE = 92
+    RECALL_ORDER = 93
 
 
 LOWERS_RISK = frozenset(
@@ -380,6 +384,7 @@ Command = (
     | EpochStarted
     | RecordMembership
     | ActivateRules
+    | RetirementCommand
     | SetTradingRules
     | SetSchedule
     | SetDayEnds

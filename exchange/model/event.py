@@ -31,6 +31,7 @@ from exchange.model.dark import DarkEvent
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
 from exchange.model.record_store import RecordChanged
+from exchange.model.retirement import RetirementEvent
 from exchange.model.risk_event import RiskEvent
 from exchange.model.rules_version import RulesActivated
 from exchange.model.terms import OrderTerms
@@ -102,6 +103,9 @@ class EventKind(IntEnum):
     WITHDRAWAL_HOLD_CHANGED = 101
 
     RULES_ACTIVATED = 90
+    ID_WINDOW_CHANGED = 91
+    RETIRED_RETRY = 92
+    TRADES_RETIRED = 93
     REQUEUED = 99
 
 
@@ -400,6 +404,7 @@ Event = (
     | MembershipRecorded
     | CommandIgnored
     | RulesActivated
+    | RetirementEvent
     | InstrumentSplit
     | Indicative
     | AuctionExtended

@@ -15,6 +15,7 @@ from exchange.model import command as c
 from exchange.model import corporate_action as ca
 from exchange.model import dark as d
 from exchange.model import event as e
+from exchange.model import retirement as rt
 from exchange.model.command import CommandKind as C
 from exchange.model.event import EventKind as E
 from exchange.model.instrument import Account, BondTerms, Instrument, Member, OptionTerms, TickBand
@@ -24,6 +25,7 @@ from exchange.model.record_store import DeleteRecord, PutRecord, RecordChanged, 
 from exchange.model.risk_records import RISK_COMMANDS, RISK_EVENTS
 from exchange.model.rules_version import ActivateRules, RulesActivated
 from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.trade_record import TRADE_ROW
 from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules
 from exchange.model.transfer import (
     SetWithdrawalHold,
@@ -60,6 +62,7 @@ TRADING_RULES = Layout(
     "breaker_3_bp u32, breaker_halt_ns u64, breaker_cutoff_ns u64, min_closing_qty i64",
 )
 SCHEDULE_STEP = Layout(ScheduleStep, "ts_ns u64, phase u8, call_ns u64")
+ID_WINDOW = Layout(rt.IdWindow, "ids_per_member u32, horizon_s u32, recent u32")
 DAY_END = Layout(DayEnd, "ts_ns u64")
 DARK_RULES = Layout(
     d.DarkRules,
@@ -149,6 +152,16 @@ COMMANDS: dict[int, Layout[Any]] = {
     C.EPOCH_STARTED: Layout(c.EpochStarted, "epoch u64, node name"),
     C.RECORD_MEMBERSHIP: Layout(c.RecordMembership, _MEMBERSHIP),
     C.ACTIVATE_RULES: Layout(ActivateRules, "version u32, request_id id, operator name"),
+    C.SET_ID_WINDOW: Layout(
+        rt.SetIdWindow, "window record, request_id id, operator name", ID_WINDOW
+    ),
+    C.RECALL_TRADE: Layout(rt.RecallTrade, "record record", TRADE_ROW),
+    C.RECALL_ORDER: Layout(
+        rt.RecallOrder,
+        "order record, entry_ts_ns u64, last_ts_ns u64, terms record",
+        ORDER_STATE,
+        ORDER_TERMS,
+    ),
     C.SET_TRADING_RULES: Layout(
         ac.SetTradingRules, "rules record, request_id id, operator name", TRADING_RULES
     ),
@@ -272,6 +285,13 @@ EVENTS: dict[int, Layout[Any]] = {
     ),
     E.MEMBERSHIP_RECORDED: Layout(e.MembershipRecorded, _MEMBERSHIP),
     E.RULES_ACTIVATED: Layout(RulesActivated, "version u32, previous u32"),
+    E.ID_WINDOW_CHANGED: Layout(rt.IdWindowChanged, "window record", ID_WINDOW),
+    E.RETIRED_RETRY: Layout(
+        rt.RetiredRetry,
+        "outcome u8, reason u16, order record, cl_ord_id id, orig_cl_ord_id id",
+        ORDER_STATE,
+    ),
+    E.TRADES_RETIRED: Layout(rt.TradesRetired, "first_trade_id u64, trades list", TRADE_ROW),
     E.COMMAND_IGNORED: Layout(e.CommandIgnored, "kind u8, detail text"),
     E.INDICATIVE: Layout(ae.Indicative, _UNCROSS),
     E.AUCTION_EXTENDED: Layout(ae.AuctionExtended, "instrument_id u32, price i64, until_ts_ns u64"),

@@ -125,6 +125,7 @@ class RejectReason(IntEnum):
     SPLIT_NOT_ALLOWED = 671
     SPLIT_OUT_OF_RANGE = 672
     TRADE_FINAL = 673
+    TRADE_RETIRED = 674
 
     UNKNOWN_RECORD = 680
     VERSION_MISMATCH = 681
@@ -229,6 +230,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.INVALID_SPLIT_RATIO: "a split ratio is two different numbers, 1 to 10000",
     RejectReason.SPLIT_NOT_ALLOWED: "only equities and crypto can be split",
     RejectReason.SPLIT_OUT_OF_RANGE: "the split would put a price or position out of range",
+    RejectReason.TRADE_RETIRED: "the trade's details are no longer in this node's event index",
     RejectReason.TRADE_FINAL: "the trade is final: its instrument has since changed or retired",
     RejectReason.UNKNOWN_RECORD: "no such record",
     RejectReason.VERSION_MISMATCH: "the record is not at the expected version; read it again",

@@ -17,6 +17,7 @@ from exchange.model.enums import CancelReason, OrdStatus, PegType, Phase, Side, 
 from exchange.model.event import Event, EventKind, OrderState
 from exchange.model.instrument import Instrument
 from exchange.model.reject import RejectReason
+from exchange.model.retirement import RetiredRetry
 from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.model.terms import OrderTerms
 from exchange.model.units import PRICE_DECIMALS
@@ -205,7 +206,7 @@ class Renderer:
                 return Words("terms", (self._name(event.order),), keys)
             case e.CancelRejected():
                 return self._cancel_rejected(event)
-            case e.Repeated():
+            case e.Repeated() | RetiredRetry():
                 return self._repeated(event)
             case _:
                 return self._market_report(event)
@@ -279,7 +280,7 @@ class Renderer:
             keys["status"] = OrdStatus(event.ord_status).name
         return Words("cancel_rejected", (name,), keys)
 
-    def _repeated(self, event: e.Repeated) -> Words:
+    def _repeated(self, event: e.Repeated | RetiredRetry) -> Words:
         """The original acknowledgement, with `poss_dup` (R10.1)."""
         outcome, order = EventKind(event.outcome), event.order
         member_id, orig = order.member_id, event.orig_cl_ord_id

@@ -8,6 +8,7 @@ lengths give equal steps, whatever the machine.
 from __future__ import annotations
 
 import random
+from collections import deque
 from typing import NamedTuple
 
 from exchange.engine.build import build_engine
@@ -15,6 +16,9 @@ from exchange.model.batch import EventBatch
 from exchange.model.codec import encode_command
 from exchange.model.event import SessionChanged, Trade
 from exchange.model.event_scan import kinds_of
+from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdWindow, TradesRetired
+from exchange.model.risk_command import BustTrade
+from exchange.model.terms import NO_TERMS
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.steps import Check, Entry, Step
 from tests.fuzz.twins import Difference, MakeEngine, Twins
@@ -24,7 +28,7 @@ COMMANDS_A_COURSE = 5_000
 ENTRY_COMMANDS = 12
 LIVE_EVERY_ENTRIES = 4
 LIVE_ORDERS = 60
-_TOLD = kinds_of(Trade, SessionChanged)
+_TOLD = kinds_of(Trade, SessionChanged, TradesRetired)
 
 
 class Run(NamedTuple):
@@ -44,6 +48,9 @@ class Course:
         self._twins = twins
         self._ts_ns = START_NS
         self._entries = 0
+        self._retires = seed % 2 == 1
+        self._sent: deque[bytes] = deque(maxlen=300)
+        self._recalls: deque[bytes] = deque(maxlen=12)
 
     def opening(self) -> list[Step]:
         """The first steps."""
@@ -54,7 +61,22 @@ class Course:
         """The next entry."""
         self._ts_ns += self._market.leap_ns()
         count = self._chance.randint(0, ENTRY_COMMANDS)
-        return Entry(self._ts_ns, tuple(self._market.record(self._ts_ns) for _ in range(count)))
+        records = [self._market.record(self._ts_ns) for _ in range(count)]
+        if self._retires:
+            self._sent.extend(records)
+            records = self._of_retirement() + records
+        return Entry(self._ts_ns, tuple(records))
+
+    def _of_retirement(self) -> list[bytes]:
+        """Tiny id windows, late retries, and recalls with a bust."""
+        chance, request_id = self._chance, f"w{self._entries}"
+        if self._entries % 100 == 20:
+            window = IdWindow(*(chance.choice((1, 7, 60)) for _ in range(3)))
+            return [encode_command(SetIdWindow(window, request_id, "op"))]
+        if chance.random() < 0.1:
+            trade_id = max(self._market.desk.trades - chance.randint(0, 3), 0)
+            return [*self._recalls, encode_command(BustTrade(trade_id, request_id, "op", "why"))]
+        return [chance.choice(self._sent)] if self._sent else []
 
     def check(self) -> Check:
         """A check of any kind."""
@@ -66,6 +88,12 @@ class Course:
         for record in batch.of_kinds(_TOLD):
             if isinstance(record.event, Trade):
                 desk.trades = record.event.trade_id
+                for order in (record.event.buy, record.event.sell):
+                    self._recalls.append(encode_command(RecallOrder(order, 1, 2, NO_TERMS)))
+            elif isinstance(record.event, TradesRetired):
+                self._recalls.extend(
+                    encode_command(RecallTrade(one)) for one in record.event.trades
+                )
             elif isinstance(record.event, SessionChanged) and record.event.is_open:
                 desk.sessions = [*desk.sessions, record.event.session_id][-6:]
                 desk.session_of[record.event.member_id] = record.event.session_id

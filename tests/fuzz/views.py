@@ -26,6 +26,10 @@ def views_of(engine: Engine, trade_id: int) -> list[object]:
         *_pages(engine),
         engine.venue_cash(),
         engine.trade(trade_id),
+        engine.trade_record(trade_id),
+        engine.usage(),
+        engine.retired_orders(0, 0, 0, 500),
+        engine.retired_orders(1, 2, 9, 5),
         engine.orders(1, 0, 3, 17, live=False),
         engine.orders(0, 2, 0, 50, live=True),
     ]

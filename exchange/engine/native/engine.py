@@ -28,6 +28,7 @@ from exchange.engine.port import (
 )
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_BOOK_ROW
+from exchange.engine.retirement_views import RETIRED_ID, USAGE, RetiredId, Usage
 from exchange.engine.risk_pages import BEGINNING, Ids, RiskPlace, read_settings
 from exchange.engine.risk_views import (
     BalanceView,
@@ -57,6 +58,7 @@ from exchange.model.risk_records import (
     RISK_REFERENCE,
 )
 from exchange.model.terms import NO_TERMS
+from exchange.model.trade_record import TRADE_ROW, TradeRecord
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 
 R = TypeVar("R", bound=msgspec.Struct)
@@ -238,7 +240,7 @@ class NativeEngine:
         return [(row.session_id, row.member_id) for row in self._rows(r.SESSION_ROW, "sessions")]
 
     def order(self, order_id: int) -> OrderView | None:
-        """An order of this trading day, live or done."""
+        """An order of this trading day, live or done, unless it was retired."""
         return next(map(_order_view, self._rows(v.ORDER_VIEW, "order", order_id)), None)
 
     def order_by_cl_ord_id(self, member_id: int, cl_ord_id: str) -> OrderView | None:
@@ -254,6 +256,29 @@ class NativeEngine:
         return [
             _order_view(row) for row in _decode(v.ORDER_VIEW, self._core.query("orders", *scope))
         ]
+
+    def retired_id(self, member_id: int, cl_ord_id: str) -> RetiredId | None:
+        """The compact record of a client order id that was retired."""
+        return next(_decode(RETIRED_ID, self._core.order_by_name(member_id, cl_ord_id, 1)), None)
+
+    def retired_orders(
+        self, member_id: int, instrument_id: int, after_order_id: int, limit: int
+    ) -> list[RetiredId]:
+        """As `orders`, of the retired orders whose last id is still in the id window."""
+        return list(
+            _decode(
+                RETIRED_ID,
+                self._core.query("retired_orders", member_id, instrument_id, after_order_id, limit),
+            )
+        )
+
+    def trade_record(self, trade_id: int) -> TradeRecord | None:
+        """A recent or recalled trade, with everything that a bust needs."""
+        return next(self._rows(TRADE_ROW, "trade_record", trade_id), None)
+
+    def usage(self) -> Usage:
+        """The id window and the size of the tables."""
+        return next(self._rows(USAGE, "usage"))
 
     def depth(self, instrument_id: int, levels: int) -> DepthView | None:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""

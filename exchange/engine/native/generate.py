@@ -11,14 +11,19 @@ from typing import Any
 
 from exchange.engine.native import view_rows
 from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS, LATE_REQUESTS_NS
+from exchange.engine.reference.retirement.retire import MANY_REQUESTS, TRADES_PER_EVENT
+from exchange.engine.reference.retirement.retired_ids import RUN_MAX
 from exchange.engine.reference.snapshot.sections import SECTIONS
+from exchange.engine.retirement_views import USAGE
 from exchange.model import enums, reject, risk
 from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
 from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
 from exchange.model.records import COMMANDS, EVENTS
+from exchange.model.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
 from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, rules_needed
+from exchange.model.trade_record import DARK_TRADE
 from exchange.model.transfer import LEGS_MAX
 
 _TYPES = {
@@ -63,6 +68,15 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     EventKind,
 )
 _CONSTANTS = {
+    "kIdsPerMember": DEFAULT_WINDOW.ids_per_member,
+    "kHorizonS": DEFAULT_WINDOW.horizon_s,
+    "kRecent": DEFAULT_WINDOW.recent,
+    "kHorizonSMax": HORIZON_S_MAX,
+    "kRecentMax": RECENT_MAX,
+    "kRunMax": RUN_MAX,
+    "kTradesPerEvent": TRADES_PER_EVENT,
+    "kManyRequests": MANY_REQUESTS,
+    "kDarkTrade": DARK_TRADE,
     "kRules8": RULES_8,
     "kRules9": RULES_9,
     "kNewestRules": NEWEST_RULES,
@@ -108,7 +122,7 @@ def _layouts() -> list[Layout[Any]]:
     tables = [COMMANDS[kind] for kind in sorted(COMMANDS)]
     tables += [EVENTS[kind] for kind in sorted(EVENTS)]
     tables += [section.layout for section in SECTIONS]
-    return tables + list(view_rows.LAYOUTS)
+    return [*tables, *view_rows.LAYOUTS, USAGE]
 
 
 def _member(field: str) -> str:

@@ -24,6 +24,7 @@ the node stops.
 from __future__ import annotations
 
 from collections.abc import Callable
+from copy import copy
 from typing import Any
 
 import xxhash
@@ -71,12 +72,15 @@ from exchange.engine.reference.orders.new_order import new_order, new_order_with
 from exchange.engine.reference.orders.replace import replace_order, replace_order_with_terms
 from exchange.engine.reference.orders.triggers import follow
 from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.retirement.commands import WINDOW_RULES, recall_order, recall_trade
+from exchange.engine.reference.retirement.retire import after_entry, before_entry, usage
 from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
 from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.engine.reference.state import State
+from exchange.engine.retirement_views import RetiredId, Usage
 from exchange.engine.risk_pages import BEGINNING, RiskPlace
 from exchange.engine.risk_views import PortfolioView, RiskView, TradeView
 from exchange.model.codec import (
@@ -106,7 +110,9 @@ from exchange.model.event import CommandIgnored
 from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
 from exchange.model.record_store import PutRecord, StoredRecord
+from exchange.model.retirement import RecallOrder, RecallTrade
 from exchange.model.rules_version import RULES_8, ActivateRules
+from exchange.model.trade_record import TradeRecord
 from exchange.model.trading_rules import ScheduleStep, TradingRules
 from exchange.model.units import TEXT_MAX
 
@@ -114,6 +120,8 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     NewOrder: new_order,
     CancelOrder: cancel_order,
     ReplaceOrder: replace_order,
+    RecallTrade: recall_trade,
+    RecallOrder: recall_order,
     MassCancel: mass_cancel,
     NewOrderWithTerms: new_order_with_terms,
     ReplaceOrderWithTerms: replace_order_with_terms,
@@ -125,6 +133,7 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
 }
 _ADMIN_RULES: dict[type, AdminRule] = {
     **ACTIVATION_RULES,
+    **WINDOW_RULES,
     **REFDATA_RULES,
     **PHASE_RULES,
     **HALT_RULES,
@@ -201,10 +210,11 @@ class ReferenceEngine:
         state.now_ns = max(state.now_ns, head.ts_ns)
         state.entry_hash = xxhash.xxh3_64_intdigest(entry)
         begins_epoch = bool(records) and records[0].kind == CommandKind.EPOCH_STARTED
+        if begins_epoch and head.log_index == 1:
+            state.rules_version = RULES_8
+        before_entry(state, out, len(records))
         if not begins_epoch:
             self._fire_timers(out)
-        elif head.log_index == 1:
-            state.rules_version = RULES_8
         for command_no, record in enumerate(records):
             out.command_no = command_no
             self._run(out, record)
@@ -213,6 +223,7 @@ class ReferenceEngine:
             if begins_epoch and command_no == 0:
                 self._fire_timers(out)
         publish_indicative(state, out)
+        after_entry(state)
         state.applied_index = head.log_index
         batch = encode_batch(head.log_index, state.now_ns, state.next_event_seq, out.records)
         state.next_event_seq += len(out.records)
@@ -333,7 +344,7 @@ class ReferenceEngine:
         return [(s.session_id, s.member_id) for s in self._state.sessions.values()]
 
     def order(self, order_id: int) -> OrderView | None:
-        """An order of this trading day, live or done."""
+        """An order of this trading day, live or done, unless it was retired."""
         return queries.order(self._state, order_id)
 
     def order_by_cl_ord_id(self, member_id: int, cl_ord_id: str) -> OrderView | None:
@@ -346,6 +357,24 @@ class ReferenceEngine:
         """Orders by order_id, of a member and an instrument (0 = any), at most `limit`."""
         scope = (member_id, instrument_id)
         return queries.orders(self._state, scope, after_order_id, limit, live=live)
+
+    def retired_id(self, member_id: int, cl_ord_id: str) -> RetiredId | None:
+        """The compact record of a client order id that was retired."""
+        return self._state.retired.find(member_id, cl_ord_id)
+
+    def retired_orders(
+        self, member_id: int, instrument_id: int, after_order_id: int, limit: int
+    ) -> list[RetiredId]:
+        """As `orders`, of the retired orders whose last id is still in the id window."""
+        return self._state.retired.orders(member_id, instrument_id, after_order_id, limit)
+
+    def trade_record(self, trade_id: int) -> TradeRecord | None:
+        """A recent or recalled trade, with everything that a bust needs."""
+        return copy(self._state.risk.trade(trade_id))
+
+    def usage(self) -> Usage:
+        """The id window and the size of the tables."""
+        return usage(self._state)
 
     def depth(self, instrument_id: int, levels: int) -> DepthView | None:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""

@@ -55,7 +55,7 @@ def order_by_cl_ord_id(state: State, member_id: int, cl_ord_id: str) -> OrderVie
     if known is None:
         return None
     if known.order_id:
-        return _view(state.orders[known.order_id])
+        return order(state, known.order_id)
     if known.refused is not None:
         return OrderView(known.refused, known.reason, known.ts_ns, known.ts_ns)
     return None
@@ -66,23 +66,20 @@ def orders(
 ) -> list[OrderView]:
     """Orders by order_id, after `after_order_id`, at most `limit` (0 or less gives none).
 
-    `scope` is (member_id, instrument_id), 0 = any. Done orders are searched in the day's ids of
-    the member, live ones in the open orders only.
+    `scope` is (member_id, instrument_id), 0 = any.
     """
     member_id, instrument_id = scope
     if live:
         selected = state.open_orders.select(member_id=member_id, instrument_id=instrument_id)
         ids = [found.order_id for found in selected]
-    elif member_id:
-        ids = state.order_ids_by_member.get(member_id, [])
     else:
-        ids = state.order_ids
+        ids = sorted(state.orders)
     views: list[OrderView] = []
     for position in range(bisect_right(ids, after_order_id), len(ids)):
         if len(views) >= limit:
             break
         found = state.orders[ids[position]]
-        if instrument_id in (0, found.instrument_id):
+        if instrument_id in (0, found.instrument_id) and member_id in (0, found.member_id):
             views.append(_view(found))
     return views
 

@@ -22,16 +22,16 @@ from exchange.engine.reference.control.timers import TimerKind, Timers
 from exchange.engine.reference.dark.dark_book import DarkBook
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.idempotency import (
-    LATE_NAMES_NS,
     RememberedOrder,
     RememberedRequest,
-    is_late_request,
 )
+from exchange.engine.reference.retirement.retired_ids import RetiredIds
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
 from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.retirement import DEFAULT_WINDOW
+from exchange.model.rules_version import NEWEST_RULES, RULES_9
 from exchange.model.trading_rules import DayEnd
 from exchange.model.units import cash_scale
 
@@ -163,11 +163,16 @@ class State:
         self.sessions: dict[int, Session] = {}
         self.kill_switches: dict[tuple[int, int], KillSwitchView] = {}
         self.orders: dict[int, Order] = {}
-        self.order_ids: list[int] = []
-        self.order_ids_by_member: dict[int, list[int]] = {}
         self.open_orders = OpenOrders()
         self.remembered_orders: dict[tuple[int, str], RememberedOrder] = {}
         self.remembered_requests: dict[tuple[int, str], RememberedRequest] = {}
+        self.id_window = DEFAULT_WINDOW
+        self.recent: deque[tuple[int, tuple[int, str]]] = deque()  # (time, id), oldest first
+        self.retired = RetiredIds()
+        self.trade_marks: deque[tuple[int, int]] = deque()  # (second, its first trade id)
+        self.oldest_trade_id = self.day_first_trade_id = 1
+        self.day_start_ns = 0
+        self.carried_ns = 0  # when the last day was due to end, while its ids are carried over
         self.timers = Timers()
         self.positions: dict[int, dict[int, int]] = {}
         self.risk = RiskBooks()
@@ -205,8 +210,6 @@ class State:
     def add_order(self, order: Order) -> None:
         """Take in an accepted order; it does not rest yet."""
         self.orders[order.order_id] = order
-        self.order_ids.append(order.order_id)
-        self.order_ids_by_member.setdefault(order.member_id, []).append(order.order_id)
 
     def rest(self, order: Order) -> None:
         """Put a live order into its book at the back of its queue, and into all indexes.
@@ -305,6 +308,7 @@ class State:
         order.last_ts_ns = self.now_ns
         self.reserve(order)
         self.open_orders.discard(order)
+        self.queue_id(order.member_id, order.cl_ord_id)
         if order.time_in_force == _GTD:
             self.timers.discard(order.expire_ts_ns, TimerKind.GOOD_TILL_DATE, order.order_id)
         return open_qty
@@ -350,32 +354,17 @@ class State:
         if not held:
             del self.positions[account_id]
 
-    def begin_trading_day(self, ended_ns: int) -> None:
-        """Forget what belonged to the day that ended at `ended_ns` (R10.1).
+    def knows_id(self, member_id: int, cl_ord_id: str) -> bool:
+        """Whether a member has used a client order id, retired or not."""
+        is_recent = (member_id, cl_ord_id) in self.remembered_orders
+        return is_recent or self.retired.find(member_id, cl_ord_id) is not None
 
-        Done orders, used cl_ord_ids and request_ids go. What stays: live orders, cl_ord_ids of the
-        last minute with the orders that they are about, of each order the cl_ord_id that names it
-        now, and late requests (`idempotency.py`).
-        """
-        self.trading_day += 1
-        self.risk.begin_trading_day(self.trading_day)
-        orders, remembered = self.orders, self.remembered_orders
-        late = {
-            key: known
-            for key, known in remembered.items()
-            if known.ts_ns + LATE_NAMES_NS >= ended_ns
-        }
-        kept = {known.order_id for known in late.values() if known.order_id}
-        self.orders, self.order_ids, self.order_ids_by_member = {}, [], {}
-        self.remembered_orders = late
-        self.remembered_requests = {
-            key: known
-            for key, known in self.remembered_requests.items()
-            if is_late_request(key[0], known.ts_ns, ended_ns)
-        }
-        for order_id in sorted(kept.union(self.open_orders.by_id)):
-            order = orders[order_id]
-            order.is_day_trade = False
-            self.add_order(order)
-            key = (order.member_id, order.cl_ord_id)
-            late[key] = remembered[key]
+    def queue_id(self, member_id: int, cl_ord_id: str) -> None:
+        """Queue an id for retirement: no open order goes by it any more."""
+        if self.rules_version >= RULES_9:
+            self.recent.append((self.now_ns, (member_id, cl_ord_id)))
+
+    def is_retired_trade(self, trade_id: int) -> bool:
+        """Whether a trade has left the engine and is still young enough for a bust."""
+        is_between = self.oldest_trade_id <= trade_id < self.risk.first_recent_trade_id
+        return self.rules_version >= RULES_9 and is_between

@@ -13,7 +13,13 @@ from exchange.errors import ClientFault
 from exchange.gateway.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.order_scan import SLICE, Scope, order_slice
+from exchange.gateway.services.order_scan import (
+    SLICE,
+    Scope,
+    order_by_client_id,
+    order_by_id,
+    order_slice,
+)
 from exchange.gateway.services.position_scan import positions_after
 from exchange.gateway.translate.api_enum import api_enum
 from exchange.gateway.translate.field_checks import fault, identifier
@@ -44,13 +50,10 @@ class OrderQueries:
             raise fault("order_id", "exactly one of order_id and cl_ord_id is required")
         if cl_ord_id and member_id == EVERY_MEMBER:
             raise fault("member", "a cl_ord_id is a member's; name the member")
-        view = await self._core.query(
-            lambda engine: (
-                engine.order(order_id)
-                if order_id
-                else engine.order_by_cl_ord_id(member_id, cl_ord_id)
-            )
-        )
+        if order_id:
+            view = await order_by_id(self._core, member_id, order_id)
+        else:
+            view = await order_by_client_id(self._core, member_id, cl_ord_id)
         if view is None or member_id not in {EVERY_MEMBER, view.order.member_id}:
             raise ClientFault("UNKNOWN_ORDER", f"there is no order {order_id or cl_ord_id!r} today")
         return pb.GetOrderResponse(header=response_header(self._core), order=self._order(view))
@@ -101,13 +104,12 @@ class OrderQueries:
         found: list[OrderView] = []
         for _ in range(SLICES_MAX):
             limit = SLICE if account_id else min(SLICE, size + 1 - len(found))
-            views = await order_slice(self._core, scope, after, limit)
+            views, after = await order_slice(self._core, scope, after, limit)
             found += [view for view in views if account_id in {0, view.order.account_id}]
             if len(found) > size:
                 return found[:size], found[size - 1].order.order_id
-            if len(views) < limit:
+            if not after:
                 return found, 0
-            after = views[-1].order.order_id
         return found, after
 
     def _account_id(self, member_id: int, name: str) -> int:

@@ -8,7 +8,11 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.engine.port import Engine, OrderView
+from exchange.engine.retirement_views import RetiredId
+from exchange.errors import ClientFault
 from exchange.gateway.ports import Core
+from exchange.model.enums import OrdStatus
+from exchange.model.event import EventKind
 
 SLICE = 64
 """Orders asked for at a time: 1 or 2 ms in which the engine matches nothing."""
@@ -22,13 +26,66 @@ class Scope(NamedTuple):
     is_live: bool = False
 
 
-async def order_slice(core: Core, scope: Scope, after: int, limit: int = SLICE) -> list[OrderView]:
-    """The first orders with order_id > `after`, at most `limit` and SLICE; fewer = the last."""
+async def order_slice(
+    core: Core, scope: Scope, after: int, limit: int = SLICE
+) -> tuple[list[OrderView], int]:
+    """The first orders with order_id > `after`, at most `limit` and SLICE.
+
+    The second value is the order_id after which to go on; 0 = there are no more.
+    """
+    member_id, instrument_id, is_live = scope
     most = min(limit, SLICE)
 
-    def read(engine: Engine) -> list[OrderView]:
-        member_id, instrument_id, is_live = scope
-        return engine.orders(member_id, instrument_id, after, most, live=is_live)
+    def read(engine: Engine) -> tuple[list[OrderView], list[RetiredId]]:
+        asked = (member_id, instrument_id, after, most)
+        return engine.orders(*asked, live=is_live), [] if is_live else engine.retired_orders(*asked)
 
     async with core.feeds.turns.slice():
-        return await core.query(read)
+        held, retired = await core.query(read)
+    views = {view.order.order_id: view for view in held}
+    order_ids = sorted({*views, *(record.ref for record in retired)})[:most]
+    if retired:
+        views |= await core.feeds.retired.orders(order_ids - views.keys())
+    following = order_ids[-1] if len(order_ids) == most else 0
+    return [views[order_id] for order_id in order_ids if order_id in views], following
+
+
+async def order_by_id(core: Core, member_id: int, order_id: int) -> OrderView | None:
+    """An order of the trading day. The caller checks whose it is."""
+    if view := await core.query(lambda engine: engine.order(order_id)):
+        return view
+    records = await core.query(lambda engine: engine.retired_orders(member_id, 0, order_id - 1, 1))
+    if records and records[0].ref == order_id:
+        return await _details(core, records[0], member_id, "")
+    usage = await core.query(lambda engine: engine.usage())
+    if not usage.retired_ids or order_id > core.last_seq:
+        return None
+    view = (await core.feeds.retired.orders([order_id])).get(order_id)  # its id may have expired
+    return view if view and view.last_ts_ns > usage.day_start_ns else None
+
+
+async def order_by_client_id(core: Core, member_id: int, cl_ord_id: str) -> OrderView | None:
+    """The order that a client order id in the id window is about."""
+    if view := await core.query(lambda engine: engine.order_by_cl_ord_id(member_id, cl_ord_id)):
+        return view
+    record = await core.query(lambda engine: engine.retired_id(member_id, cl_ord_id))
+    if record is None or not record.ref:
+        return None
+    if record.outcome != EventKind.REJECTED and not record.ord_status:
+        return await order_by_id(core, member_id, record.ref)  # it may live on under another id
+    return await _details(core, record, member_id, cl_ord_id)
+
+
+async def _details(core: Core, record: RetiredId, member_id: int, cl_ord_id: str) -> OrderView:
+    retired = core.feeds.retired
+    if record.outcome == EventKind.REJECTED:
+        view = await retired.rejected(member_id, cl_ord_id, record.ref)
+    else:
+        view = (await retired.orders([record.ref])).get(record.ref)
+    if view is None:
+        status = OrdStatus(record.ord_status or OrdStatus.REJECTED).name
+        raise ClientFault(
+            "SEQ_NOT_AVAILABLE",
+            f"order {cl_ord_id or record.ref!r} is {status}; this node no longer has its events",
+        )
+    return view

@@ -11,10 +11,12 @@ from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.engine.port import Engine
 from exchange.engine.risk_pages import BEGINNING, RiskPlace, next_place
 from exchange.engine.risk_views import PortfolioView, RiskView
+from exchange.errors import ClientFault
 from exchange.gateway.access.principal import EVERY_MEMBER, operator_of, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.trade_recall import recall
 from exchange.gateway.translate import admin as names
 from exchange.gateway.translate import field_checks as fields
 from exchange.gateway.translate import risk as to
@@ -38,6 +40,9 @@ from exchange.model.reject import RejectReason
 from exchange.model.risk import CashDirection, RiskReference
 
 QTY_MAX_OF_LOG = (1 << 63) - 1
+RECALLS = 4
+"""Attempts at a bust: the trade and each of its orders may retire just before it is applied."""
+
 HOLDINGS_A_PAGE = 1000
 """A page of portfolios ends behind the account that reaches it: about 200 KB."""
 
@@ -231,6 +236,18 @@ class RiskServicer:
         self, command: c.BustTrade | c.CorrectTrade, response: type[Revision], *, checks: bool
     ) -> Revision:
         """Bust or correct, or refuse what the engine would refuse now."""
+        for _ in range(RECALLS):
+            try:
+                return await self._revise_once(command, response, checks=checks)
+            except ClientFault as refused:
+                if refused.reason != RejectReason.TRADE_RETIRED.name:
+                    raise
+        raise refusal(RejectReason.TRADE_RETIRED, str(command.trade_id))
+
+    async def _revise_once(
+        self, command: c.BustTrade | c.CorrectTrade, response: type[Revision], *, checks: bool
+    ) -> Revision:
+        await recall(self._core, command.trade_id)
         if not checks:
             return await self._desk.answer(command, response)
         await self._desk.foresee(command)

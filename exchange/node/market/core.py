@@ -40,6 +40,7 @@ from exchange.model.risk_event import EmergencyClosed
 from exchange.model.rules_version import ActivateRules
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
+from exchange.node.market.answers import Answers
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates
@@ -147,6 +148,7 @@ class MarketCore:
         self._sessions = SessionEnds()
         self._loop = asyncio.get_running_loop()
         self._late = LateFold(self._fold, on_fault)
+        self._answers = Answers(lambda: self.feeds.retired, on_fault)
         self._rates = MemberRates(parts.member_rate, self.directory)
         self._queries = ThreadPoolExecutor(2, "query")
         self._clock = parts.clock
@@ -231,6 +233,7 @@ class MarketCore:
         """Take no more commands, answer those admitted, end the feeds, store what waits."""
         await asyncio.to_thread(self._committer.stop)
         await asyncio.sleep(0)  # what the committer handed over last is delivered now
+        await self._answers.finish()
         self.feeds.close()
         await self._snapshots.stop()
         await self._history.stop()
@@ -361,8 +364,7 @@ class MarketCore:
             self.applied_index = applied.batch.head.log_index
             self._last_seq = applied.batch.head.last_seq
             self.events_digest = applied.events_digest
-            for submission, first in applied.draft.submissions:
-                submission.done(Outcome(applied.batch, first, submission.command_count))
+            self._answers.answer(applied)
             self._late.put(applied)
         except BaseException as error:  # outermost: an answer that fails is a node that must stop
             self._on_fault(error)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.errors import InvariantViolation
-from exchange.ledger.reported_trades import ToldTrades
+from exchange.ledger.reported_trades import KEPT, ToldTrades
 
 
 def prints(*numbers: int) -> bytes:
@@ -33,12 +33,12 @@ def test_a_revision_holds_against_what_the_trade_is_by_now() -> None:
     assert told.revise(7, 70, 71)
 
 
-def test_the_end_of_the_day_forgets_them_but_not_where_they_go_on() -> None:
+def test_old_trades_are_forgotten_but_not_where_they_go_on() -> None:
     told = ToldTrades()
     told.add(7, prints(70, 80))
-    told.end_day()
+    told.add(9, bytes(16 * KEPT))
     assert not told.knows(8)
     with pytest.raises(InvariantViolation, match="next_trade_id"):
         told.add(8, prints(1))
-    told.add(9, prints(90))
-    assert told.knows(9)
+    told.add(9 + 2 * KEPT, prints(90))
+    assert told.revise(9 + 2 * KEPT, 90, 1)

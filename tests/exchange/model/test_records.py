@@ -8,12 +8,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from exchange.engine.reference.retirement.retire import TRADES_PER_EVENT
 from exchange.model.auction_event import TradingRulesChanged
 from exchange.model.codec import RECORD_HEAD_SIZE
 from exchange.model.command import Command, CommandKind
 from exchange.model.event import Event, EventKind
 from exchange.model.layout import FIXED_CODES, LIST_MAX, STRING_MAX, CodecError, Layout
 from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
+from exchange.model.retirement import TradesRetired
 from exchange.model.transfer import LEGS_MAX, Transfer
 from tests.strategies import wild_record
 
@@ -51,7 +53,7 @@ def longest(layout: Layout[Any]) -> int:
     strings = sum(1 + STRING_MAX[kind] for kind in kinds if kind in STRING_MAX)
     plain = kinds.count("record")
     records = sum(longest(nested) for nested in layout.nested[:plain])
-    most = LEGS_MAX if layout.record is Transfer else LIST_MAX
+    most = {Transfer: LEGS_MAX, TradesRetired: TRADES_PER_EVENT}.get(layout.record, LIST_MAX)
     lists = sum(2 + most * longest(nested) for nested in layout.nested[plain:])
     return fixed + strings + records + lists
 

@@ -59,8 +59,10 @@ class Engine {
     const uint8_t* at = entry + kEntryHead;
     // What fell due while nobody led comes after the sessions that were lost (R9.2).
     bool begins_epoch = count && at[2] == CommandKind::EPOCH_STARTED_;
-    if (!begins_epoch) fire_timers(out);
     if (begins_epoch && index == 1) s.rules_version = kRules8;
+    out.command_no = kTimerNo;
+    before_entry(s, out, count);
+    if (!begins_epoch) fire_timers(out);
     Lookahead ahead(s, at, entry + size);
     for (uint32_t no = 0; no < count; ++no) {
       uint16_t length;
@@ -73,6 +75,7 @@ class Engine {
       if (begins_epoch && no == 0) fire_timers(out);
     }
     publish_indicative(s, out);
+    after_entry(s);
     s.head.applied_index = index;
     auto batch = end_batch(index, out.count, Status::APPLIED);
     s.head.next_event_seq += out.count;
@@ -204,7 +207,7 @@ class Engine {
     }
     throw Invariant("unknown timer kind " + std::to_string(timer.kind));
   }
-  void run(Emitter& out, const uint8_t* record, uint16_t length, uint32_t name_hash) {
+  void run(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_hash) {
     uint8_t kind = record[2], version = record[3];
     uint32_t session_id;
     std::memcpy(&session_id, record + 4, 4);
@@ -214,7 +217,7 @@ class Engine {
       if constexpr (requires { named(command); }) {
         NameKey name(named(command).member_id, named(command).cl_ord_id, name_hash);
         course(out, command,
-               {kind, session_id, xxh3::value_of(hash), name, state_->names->find(name)});
+               {kind, session_id, xxh3::value_of(hash), name, state_->known_id(name)});
       } else {
         course(out, command, {kind, session_id, xxh3::value_of(hash)});
       }
@@ -253,6 +256,8 @@ class Engine {
         out.emit(AdminRejected{origin.kind, 0, R::UNKNOWN_MEMBER_, c.request_id, "", ""});
     } else if constexpr (is_same_v<Command, PutRecord>) {
       write_record(s, out, c, origin.kind);
+    } else if constexpr (is_one_of<Command, RecallTrade, RecallOrder>) {
+      recall(s, c);
     } else if constexpr (is_same_v<Command, SessionClosed>) {
       session_closed(s, out, c, origin);
     } else if constexpr (is_same_v<Command, EpochStarted>) {

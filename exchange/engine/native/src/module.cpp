@@ -114,7 +114,8 @@ PyObject* begin_snapshot(PyObject* object, PyObject* least_orders) {
   auto* self = reinterpret_cast<Object*>(object);
   size_t least = PyLong_AsSize_t(least_orders);
   if (least == static_cast<size_t>(-1) && PyErr_Occurred()) return nullptr;
-  if (self->engine->state().names->size() < least) Py_RETURN_NONE;
+  auto& state = self->engine->state();
+  if (state.names->size() + state.retired.size() < least) Py_RETURN_NONE;
   return lockstep::begin_capture(self->engine->state());
 }
 
@@ -190,6 +191,9 @@ PyObject* query(PyObject* object, PyObject* args) {
         else if (name == "sessions") q.sessions();
         else if (name == "order") q.order(a);
         else if (name == "orders") q.orders(id, id_2, c, d, live != 0);
+        else if (name == "retired_orders") q.retired_orders(id, id_2, c, d);
+        else if (name == "trade_record") q.trade_record(a);
+        else if (name == "usage") q.usage();
         else if (name == "depth") q.depth(id, d);
         else if (name == "positions") q.positions(id);
         else if (name == "limits") q.limits(id);
@@ -227,10 +231,12 @@ PyObject* order_by_name(PyObject* object, PyObject* args) {
   unsigned int member_id = 0;
   const char* name = nullptr;
   Py_ssize_t size = 0;
-  if (!PyArg_ParseTuple(args, "Is#", &member_id, &name, &size)) return nullptr;
+  int retired = 0;
+  if (!PyArg_ParseTuple(args, "Is#|p", &member_id, &name, &size, &retired)) return nullptr;
   if (!guarded([&] {
-        Queries(self->engine->state(), *self->rows)
-            .order_by_name(member_id, {name, static_cast<size_t>(size)});
+        Queries q(self->engine->state(), *self->rows);
+        std::string_view id(name, static_cast<size_t>(size));
+        retired ? q.retired_id(member_id, id) : q.order_by_name(member_id, id);
       }))
     return nullptr;
   return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});

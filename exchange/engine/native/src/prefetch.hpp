@@ -16,7 +16,7 @@ class Lookahead {
   }
 
   // Moves on to the next command, number `no`; the hash of its name, 0 = not known.
-  uint32_t next(uint32_t no) {
+  uint64_t next(uint32_t no) {
     look(no + kFirst);
     reach_for_order(hint(no + kSecond));
     reach_around(hint(no + kThird));
@@ -38,7 +38,7 @@ class Lookahead {
     uint64_t order_id = 0;
     const Order* order = nullptr;
     const Line* valued = nullptr;
-    uint32_t hash = 0;
+    uint64_t hash = 0;
     // Of a new order. `met` is the one that it trades with, or stands behind.
     const Listing* listing = nullptr;
     uint32_t account_id = 0;
@@ -68,8 +68,10 @@ class Lookahead {
     size_t name_at = record[2] < sizeof kNameAt ? kNameAt[record[2]] : 0;
     if (!name_at || length <= name_at || length < name_at + 1 + record[name_at]) return;
     auto* name = reinterpret_cast<const char*>(record + name_at + 1);
-    h.hash = NameKey(load<uint32_t>(record + kHead), {name, record[name_at]}).hash;
-    s_.names->prefetch(h.hash);
+    NameKey id(load<uint32_t>(record + kHead), {name, record[name_at]});
+    h.hash = id.key;
+    s_.names->prefetch(id.hash);
+    s_.retired.prefetch(id);
     if (name_at != kNameAt[CommandKind::NEW_ORDER_]) {
       h.order_id = load<uint64_t>(record + kHead + 4);
       s_.orders.prefetch(h.order_id);

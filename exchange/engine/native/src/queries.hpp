@@ -59,7 +59,7 @@ class Queries {
   void order_by_name(uint32_t member_id, std::string_view name) {
     Remembered* known = s_.names->find(member_id, name);
     if (!known) return;
-    if (known->order_id) return order_row(s_.orders.find(known->order_id));
+    if (known->order_id) return order(known->order_id);
     if (!known->is_refused()) return;
     row(OrderViewRow{known->refused(), known->reason, known->ts_ns, known->ts_ns, 0, kNoTerms});
   }
@@ -82,6 +82,29 @@ class Queries {
       if (shown++ >= limit) break;
       order_row(o);
     }
+  }
+  void retired_id(uint32_t member_id, std::string_view name) {
+    if (const PackedId* record = s_.retired.find({member_id, name})) row(record->row());
+  }
+  void retired_orders(uint32_t member_id, uint32_t instrument_id, uint64_t after, int64_t limit) {
+    if (limit <= 0) return;
+    s_.retired.each_order(member_id, after, [&](const PackedId& r) {
+      if (r.ref == after || (instrument_id && r.instrument_id != instrument_id)) return true;
+      row(r.row());
+      return --limit > 0;
+    });
+  }
+  void trade_record(uint64_t id) {
+    if (auto r = s_.trades.find(id)) row(*r);
+  }
+  void usage() {
+    const WindowRow& w = s_.window;
+    auto [member_id, ids] = s_.retired.busiest(earlier(s_.now_ns() / kSecondNs, w.id_window.horizon_s));
+    uint64_t first = s_.trades.first_id();
+    row(Usage{w.id_window, s_.orders.size(), s_.names->size(), s_.retired.size(), s_.trades.size(),
+              s_.remembered_requests.size(), s_.records.size(), s_.records.bytes(),
+              s_.head.last_session_id, member_id, ids,
+              s_.rules_version >= kRules9 ? w.oldest_trade_id : first, first, w.day_start_ns});
   }
   void depth(uint32_t id, int64_t levels) {
     Listing* l = s_.listing(id);

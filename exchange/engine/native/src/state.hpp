@@ -13,6 +13,7 @@
 #include "control/timers.hpp"
 #include "control/record_table.hpp"
 #include "book/trade_log.hpp"
+#include "retirement/retired_ids.hpp"
 #include "xxh3.hpp"
 
 namespace lockstep {
@@ -28,6 +29,12 @@ struct RememberedRequest {
   uint16_t reason;
   uint64_t ts_ns;
   std::string detail;
+};
+
+struct RecentId {
+  uint64_t ts_ns;
+  const Remembered* name;
+  Order* order;
 };
 
 using Key = std::pair<uint32_t, std::string>;
@@ -58,7 +65,7 @@ struct State {
   std::map<std::pair<uint8_t, uint32_t>, KillSwitch> kill_switches;
   std::deque<std::string> currencies;
 
-  IdMap<Order> orders{region};
+  OrderMap orders{region};
   uint64_t open_count = 0;
   std::unique_ptr<Names> names = std::make_unique<Names>();
   std::map<Key, RememberedRequest> remembered_requests;
@@ -85,6 +92,13 @@ struct State {
   std::set<uint32_t> margin_accounts;
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   RecordTable records;
+
+  // Retirement (retirement/retire.hpp)
+  WindowRow window{{kIdsPerMember, kHorizonS, kRecent}, 0, 0, 1, 1};
+  std::deque<RecentId> recent;
+  std::deque<PairRow> trade_marks;  // a second, and its first trade id
+  TradesRetired retiring_trades;    // kept for its memory only
+  RetiredIds retired;
 
   State() {
     head.next_event_seq = 1;
@@ -234,6 +248,7 @@ struct State {
     o->ord_status = static_cast<uint8_t>(status);
     o->last_ts_ns = now_ns();
     shut(o);
+    queue_id(o->name, o);
     if (o->time_in_force == TimeInForce::GTD_)
       timers.erase({o->extras().expire_ts_ns, TimerKind::GOOD_TILL_DATE, o->order_id});
     else if (o->own_extras && !o->has_terms())
@@ -460,34 +475,25 @@ struct State {
     return all;
   }
 
-  // Forgets what belonged to the day that ended at `ended_ns`, but for live orders, names of the last
-  // minute and the orders that these are about, and late requests (R10.1).
-  void begin_trading_day(uint64_t ended_ns) {
-    ++head.trading_day;
-    stakes.forget();
-    forget_risk_of_the_day();
-    std::erase_if(remembered_requests, [&](auto& request) {
-      bool is_operators = request.first.first == 0;
-      return later(request.second.ts_ns, is_operators ? kLateRequestsNs : kLateNamesNs) < ended_ns;
-    });
-    auto former = std::exchange(names, std::make_unique<Names>());
-    former->each([&](const Remembered* r) {
-      if (later(r->ts_ns, kLateNamesNs) < ended_ns) return;
-      Order* o = r->order_id ? orders.find(r->order_id) : nullptr;
-      if (o) o->is_kept = true;
-      if (!o || o->name != r) Names::copy_to(*names, *r);
-    });
-    std::vector<Order*> kept, gone;
-    orders.each([&](Order* o) { (o->is_open || o->is_kept ? kept : gone).push_back(o); });
-    orders.clear();
-    for (Order* o : kept) {
-      o->is_kept = o->is_day_trade = false;
-      orders.put(o->order_id, o);
-      o->name = Names::copy_to(*names, *o->name);
-    }
-    for (Order* o : gone) {
-      drop_extras(o);
-      order_pool.give(o);
+  // The record of a used id, kRetiredName for a retired one, or null.
+  [[gnu::always_inline]] const Remembered* known_id(const NameKey& name) const {
+    if (const Remembered* found = names->find(name)) return found;
+    return retired.find(name) ? &kRetiredName : nullptr;
+  }
+  // Queues an id for retirement, with the finished order that goes by it.
+  [[gnu::always_inline]] void queue_id(const Remembered* name, Order* finished = nullptr) {
+    if (rules_version >= kRules9) recent.push_back({now_ns(), name, finished});
+  }
+  // Whether a trade has left the engine and is still young enough for a bust.
+  bool is_retired_trade(uint64_t id) const {
+    return rules_version >= kRules9 && window.oldest_trade_id <= id && id < trades.first_id();
+  }
+  void forget_risk_of_the_day() {
+    busted_qty.clear();
+    uint32_t day = head.trading_day;
+    for (auto& a : accounts) {
+      for (Line* l : a->lines()) l->opened_qty = 0;
+      std::erase_if(a->day_trades, [&](auto& item) { return item.first + 5 <= day; });
     }
   }
 
@@ -495,15 +501,6 @@ struct State {
   [[gnu::noinline]] static void add_currency(std::vector<std::pair<uint32_t, Int256>>& cash,
                                              uint32_t currency, const Int256& amount) {
     cash.push_back({currency, amount});
-  }
-  void forget_risk_of_the_day() {
-    trades.begin(head.last_trade_id + 1);
-    busted_qty.clear();
-    uint32_t day = head.trading_day;
-    for (auto& a : accounts) {
-      for (Line* l : a->lines()) l->opened_qty = 0;
-      std::erase_if(a->day_trades, [&](auto& item) { return item.first + 5 <= day; });
-    }
   }
   [[gnu::noinline]] void unwatch(Order* o) {
     Line& mine = line(o->account_id, o->instrument_id);

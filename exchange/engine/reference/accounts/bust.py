@@ -23,23 +23,31 @@ from exchange.engine.risk_views import TradeStatus
 from exchange.model.reject import RejectReason as R
 from exchange.model.risk_command import BustTrade, CorrectTrade
 from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.trade_record import TradeRecord
 from exchange.model.units import PRICE_MAX
 
 
 def _judge_bust(state: State, command: BustTrade | CorrectTrade) -> Verdict:
     if not command.reason:
         return refuse(R.REASON_REQUIRED)
-    record = state.risk.trades.get(command.trade_id)
+    record = state.risk.trade(command.trade_id)
     if record is None:
-        return refuse(R.UNKNOWN_TRADE, str(command.trade_id))
+        is_retired = state.is_retired_trade(command.trade_id)
+        return refuse(R.TRADE_RETIRED if is_retired else R.UNKNOWN_TRADE, str(command.trade_id))
     if record.status != TradeStatus.STANDS:
         reason = R.TRADE_BUSTED if record.status == TradeStatus.BUSTED else R.TRADE_FINAL
         return refuse(reason, str(command.trade_id))
+    if record.buy_order_id not in state.orders or record.sell_order_id not in state.orders:
+        return refuse(R.TRADE_RETIRED, str(command.trade_id))
     return Verdict()
 
 
+def _record(state: State, trade_id: int) -> TradeRecord:
+    return state.risk.trades.get(trade_id) or state.risk.recalled[trade_id]
+
+
 def _bust(state: State, out: Emitter, command: BustTrade) -> None:
-    record = state.risk.trades[command.trade_id]
+    record = _record(state, command.trade_id)
     record.status = TradeStatus.BUSTED.value
     unbook_trade(state, out, record)
     give_back(state, record)
@@ -67,7 +75,7 @@ def _judge_correct(state: State, command: CorrectTrade) -> Verdict:
     verdict = _judge_bust(state, command)
     if verdict.reason:
         return verdict
-    record = state.risk.trades[command.trade_id]
+    record = _record(state, command.trade_id)
     instrument = state.listings[record.instrument_id].instrument
     price, qty = command.price or record.price, command.qty or record.qty
     # What is, or was executed, may lie between two ticks: midpoints do.
@@ -81,7 +89,7 @@ def _judge_correct(state: State, command: CorrectTrade) -> Verdict:
 
 
 def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
-    record = state.risk.trades[command.trade_id]
+    record = _record(state, command.trade_id)
     former = (record.price, record.qty)
     former_fees = (record.buy_fee, record.sell_fee)
     unbook_trade(state, out, record)

@@ -66,7 +66,7 @@ def portfolio(state: State, account_id: int) -> PortfolioView | None:
 
 def trade(state: State, trade_id: int) -> TradeView | None:
     """A trade of this trading day as it stands after corrections."""
-    record = state.risk.trades.get(trade_id)
+    record = state.risk.trade(trade_id)
     if record is None:
         return None
     return TradeView(

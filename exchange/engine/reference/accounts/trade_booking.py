@@ -14,12 +14,15 @@ from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.day_trades import count_day_trades
-from exchange.engine.reference.risk.risk_books import VENUE, Holding, TradeRecord
+from exchange.engine.reference.risk.risk_books import VENUE, Holding
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
+from exchange.model.dark import is_dark
 from exchange.model.enums import AssetClass
 from exchange.model.risk_event import PositionAdjusted, TradeFees, VariationSettled
+from exchange.model.rules_version import RULES_9
+from exchange.model.trade_record import DARK_TRADE, TradeRecord
 
 _FUTURE = AssetClass.FUTURE.value
 
@@ -52,7 +55,7 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         aggressor=aggressor,
         status=TradeStatus.STANDS.value,
         is_future=int(instrument.asset_class == _FUTURE),
-        day_trades=0,
+        day_trades=DARK_TRADE if is_dark(buy.flags) and state.rules_version >= RULES_9 else 0,
         executed_price=price,
         executed_qty=qty,
         scale=scale,

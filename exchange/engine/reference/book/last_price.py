@@ -14,11 +14,11 @@ from exchange.engine.reference.book.late_trades import revise_late_trade
 from exchange.engine.reference.book.trade import NO_AGGRESSOR
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stops import take_back_print
-from exchange.engine.reference.risk.risk_books import TradeRecord
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.dark import is_dark
 from exchange.model.enums import Phase
+from exchange.model.trade_record import DARK_TRADE, TradeRecord
 
 _CLOSED = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
 
@@ -38,6 +38,8 @@ def revise_last_price(
     is_last = (listing.last_price, listing.last_qty) == former
     if is_last:
         last = _newest_print(state, record.instrument_id)
+        if last and last.trade_id < state.day_first_trade_id <= record.trade_id:
+            last = None
         session.has_traded &= last is not None
         listing.last_price, listing.last_qty = (last.price, last.qty) if last else (0, 0)
         state.calls_touched.add(record.instrument_id)
@@ -52,7 +54,8 @@ def revise_last_price(
 
 
 def _is_dark(state: State, record: TradeRecord) -> bool:
-    return is_dark(state.orders[record.buy_order_id].flags)
+    order = state.orders.get(record.buy_order_id)
+    return is_dark(order.flags) if order else bool(record.day_trades & DARK_TRADE)
 
 
 def _is_of_auction(record: TradeRecord, price: int) -> bool:
@@ -63,11 +66,11 @@ def _auction_price_stands(state: State, listing: Listing) -> bool:
     """Whether enough of the closing auction, the last trades of the day, stands at its price."""
     price = listing.session.auction_close
     needed = max(listing.session.rules.min_closing_qty, 1)
-    for record in reversed(state.risk.trades.values()):
+    for record in state.risk.newest_trades():
         other = record.instrument_id != listing.instrument.instrument_id
         if other or _is_dark(state, record):
             continue
-        if not _is_of_auction(record, price):
+        if not _is_of_auction(record, price) or record.trade_id < state.day_first_trade_id:
             return False
         if record.status == TradeStatus.STANDS and record.price == price:
             needed -= record.qty
@@ -78,7 +81,7 @@ def _auction_price_stands(state: State, listing: Listing) -> bool:
 
 def _newest_print(state: State, instrument_id: int) -> TradeRecord | None:
     """The newest trade of the day that stands; None also where only former terms have any."""
-    for record in reversed(state.risk.trades.values()):
+    for record in state.risk.newest_trades():
         if record.instrument_id != instrument_id or record.status == TradeStatus.BUSTED:
             continue
         if record.status == TradeStatus.FINAL:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason
 from exchange.model.rules_version import NEWEST_RULES, ActivateRules, RulesActivated
@@ -19,6 +20,7 @@ def _judge(state: State, command: ActivateRules) -> Verdict:
 
 def _convert(state: State, version: int) -> None:
     state.rules_version = version
+    start_retiring(state)
 
 
 def _activate(state: State, out: Emitter, command: ActivateRules) -> None:

@@ -77,6 +77,8 @@ def carry_out(
         out.emit(AdminAccepted(kind, repeated, target_id, request_id, operator))
         if not repeated:
             rule.effect(state, out, command)
+    if reason == RejectReason.TRADE_RETIRED:
+        return  # the node recalls the trade and sends the same request again
     state.remembered_requests.setdefault(
         key, RememberedRequest(origin.fingerprint, target_id, reason, state.now_ns, detail)
     )

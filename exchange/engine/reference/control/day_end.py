@@ -15,6 +15,7 @@ from exchange.engine.reference.auctions.call_end import closing_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import expire
+from exchange.engine.reference.retirement.retire import begin_trading_day
 from exchange.engine.reference.risk.margin import settle_variation
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, InstrumentStatus, TimeInForce
@@ -46,7 +47,7 @@ def end_trading_day(state: State, out: Emitter, ended_ns: int) -> None:
         session.late.clear()
         state.calls_touched.add(listing.instrument.instrument_id)
     settle_variation(state, out)
-    state.begin_trading_day(ended_ns)
+    begin_trading_day(state, ended_ns)
     out.emit(TradingDayChanged(state.trading_day))
 
 

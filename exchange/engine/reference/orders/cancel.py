@@ -34,8 +34,8 @@ def find_order(state: State, command: CancelOrder | ReplaceOrder) -> Order | Non
     known = state.remembered_orders.get((command.member_id, command.orig_cl_ord_id))
     if known is None or not known.order_id:
         return None
-    order = state.orders[known.order_id]
-    return order if order.cl_ord_id == command.orig_cl_ord_id else None
+    order = state.orders.get(known.order_id)
+    return order if order and order.cl_ord_id == command.orig_cl_ord_id else None
 
 
 def reject_request(
@@ -49,16 +49,29 @@ def reject_request(
     reason, order = refusal
     orig = command.orig_cl_ord_id
     key = (command.member_id, command.cl_ord_id)
+    order_id = instrument_id = status = 0
+    if order:
+        order_id, instrument_id, status = order.order_id, order.instrument_id, order.ord_status
+    elif command.order_id or orig:
+        retired = state.retired
+        final = (
+            retired.order(key[0], command.order_id)
+            if command.order_id
+            else retired.find(key[0], orig)
+        )
+        if final and final.ord_status:
+            order_id, instrument_id, status = final.ref, final.instrument_id, final.ord_status
+            reason = R.TOO_LATE if reason == R.UNKNOWN_ORDER else reason
     outcome = (EventKind.CANCEL_REJECTED, reason)
-    remember(state, key, origin, outcome, order=order, orig_cl_ord_id=orig)
+    remember(state, key, origin, outcome, order_id=order_id, orig_cl_ord_id=orig)
     out.emit(
         CancelRejected(
             reason,
             int(isinstance(command, ReplaceOrder)),
-            order.ord_status if order else 0,
+            status,
             command.member_id,
-            order.instrument_id if order else 0,
-            order.order_id if order else 0,
+            instrument_id,
+            order_id,
             command.cl_ord_id,
             orig,
         )
@@ -67,7 +80,7 @@ def reject_request(
 
 def cancel_order(state: State, out: Emitter, command: CancelOrder, origin: Origin) -> None:
     """Carry out one CancelOrder."""
-    if answer_repeat(state, out, command.member_id, command.cl_ord_id, origin):
+    if answer_repeat(state, out, command, origin):
         return
     order = find_order(state, command)
     reason = _refuse_cancel(state, command, order)
@@ -77,7 +90,7 @@ def cancel_order(state: State, out: Emitter, command: CancelOrder, origin: Origi
     outcome = (EventKind.CANCELED, CancelReason.REQUESTED.value)
     orig = command.orig_cl_ord_id
     key = (command.member_id, command.cl_ord_id)
-    remember(state, key, origin, outcome, order=order, orig_cl_ord_id=orig)
+    remember(state, key, origin, outcome, order_id=order.order_id, orig_cl_ord_id=orig)
     cancel(state, out, order, CancelReason.REQUESTED, command.cl_ord_id)
 
 
@@ -90,7 +103,7 @@ def _refuse_cancel(state: State, command: CancelOrder, order: Order | None) -> i
         return R.UNKNOWN_ORDER
     if not order.leaves_qty:
         return R.TOO_LATE
-    if (command.member_id, command.cl_ord_id) in state.remembered_orders:
+    if state.knows_id(command.member_id, command.cl_ord_id):
         return R.DUPLICATE_CL_ORD_ID
     return NOT_REFUSED
 
@@ -102,7 +115,7 @@ def mass_cancel(state: State, out: Emitter, command: MassCancel, origin: Origin)
     DUPLICATE_CL_ORD_ID; a refusal is a CancelRejected without an order.
     """
     member_id, cl_ord_id = command.member_id, command.cl_ord_id
-    if answer_repeat(state, out, member_id, cl_ord_id, origin):
+    if answer_repeat(state, out, command, origin):
         return
     key = (member_id, cl_ord_id)
     reason = _refuse_mass_cancel(state, command)
@@ -132,6 +145,6 @@ def _refuse_mass_cancel(state: State, command: MassCancel) -> int:
             return R.UNKNOWN_ACCOUNT
     if command.instrument_id and command.instrument_id not in state.listings:
         return R.UNKNOWN_SYMBOL
-    if (command.member_id, command.cl_ord_id) in state.remembered_orders:
+    if state.knows_id(command.member_id, command.cl_ord_id):
         return R.DUPLICATE_CL_ORD_ID
     return NOT_REFUSED

@@ -43,7 +43,7 @@ def new_order_with_terms(
 def _new_order(
     state: State, out: Emitter, command: NewOrder, terms: OrderTerms, origin: Origin
 ) -> None:
-    if answer_repeat(state, out, command.member_id, command.cl_ord_id, origin):
+    if answer_repeat(state, out, command, origin):
         return
     key = (command.member_id, command.cl_ord_id)
     reason = refuse_new_order(state, command, origin.session_id, terms)
@@ -58,7 +58,7 @@ def _new_order(
     if terms != NO_TERMS:
         _take_terms(state, listing, order, terms)
     state.watch(order)
-    remember(state, key, origin, (EventKind.ACCEPTED, 0), order=order)
+    remember(state, key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
     out.emit(Accepted(order.state()))
     if order.terms is not NO_TERMS:
         out.emit(TermsChanged(order.state(), order.terms))

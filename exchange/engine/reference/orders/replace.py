@@ -103,7 +103,7 @@ def replace_order_with_terms(
 def _replace_order(
     state: State, out: Emitter, command: ReplaceOrder, changed: ChangedTerms, origin: Origin
 ) -> None:
-    if answer_repeat(state, out, command.member_id, command.cl_ord_id, origin):
+    if answer_repeat(state, out, command, origin):
         return
     order = find_order(state, command)
     reason = _refuse_request(state, command, origin.session_id, order)
@@ -122,10 +122,13 @@ def _replace_order(
     orig = command.orig_cl_ord_id
     if order_qty <= order.cum_qty:
         outcome = (EventKind.CANCELED, CancelReason.REPLACED_TO_CUM_QTY.value)
-        remember(state, key, origin, outcome, order=order, orig_cl_ord_id=orig)
+        remember(state, key, origin, outcome, order_id=order.order_id, orig_cl_ord_id=orig)
         cancel(state, out, order, CancelReason.REPLACED_TO_CUM_QTY, command.cl_ord_id)
         return
-    remember(state, key, origin, (EventKind.REPLACED, 0), order=order, orig_cl_ord_id=orig)
+    remember(
+        state, key, origin, (EventKind.REPLACED, 0), order_id=order.order_id, orig_cl_ord_id=orig
+    )
+    state.queue_id(order.member_id, order.cl_ord_id)
     former_cl_ord_id, order.cl_ord_id = order.cl_ord_id, command.cl_ord_id
     order.last_ts_ns = state.now_ns
     if change.is_reduction():
@@ -214,7 +217,7 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
         return reason
     if change.keeps_terms() and order_qty == order.order_qty:
         return R.NOTHING_TO_REPLACE
-    if (change.command.member_id, change.command.cl_ord_id) in state.remembered_orders:
+    if state.knows_id(change.command.member_id, change.command.cl_ord_id):
         return R.DUPLICATE_CL_ORD_ID
     if _would_take(state, listing, change):
         return R.POST_ONLY_WOULD_TAKE

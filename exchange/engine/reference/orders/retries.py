@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.order import Order
+from msgspec.structs import replace
+
+from exchange.engine.reference.book.order import order_state
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.idempotency import RememberedOrder
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
+from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
+from exchange.model.enums import OrdStatus
 from exchange.model.event import EventKind, OrderState, Repeated
 from exchange.model.reject import RejectReason
+from exchange.model.retirement import RetiredRetry
 
 _NEVER_REMEMBERED = frozenset(
     {
@@ -20,23 +25,45 @@ _NEVER_REMEMBERED = frozenset(
 
 
 def answer_repeat(
-    state: State, out: Emitter, member_id: int, cl_ord_id: str, origin: Origin
+    state: State,
+    out: Emitter,
+    command: NewOrder | CancelOrder | ReplaceOrder | MassCancel,
+    origin: Origin,
 ) -> bool:
-    """Emit Repeated if this very command came before; say whether it did.
+    """Answer a retry with its original outcome; False if the command is no retry.
 
-    `order` is the order as it is now, the refused order as it was, or, where no order is known, a
-    state with only member and cl_ord_id.
+    The event has the order as it is now, the rejected order as it was, or, where no order is known,
+    a state with only member and cl_ord_id.
     """
-    known = state.remembered_orders.get((member_id, cl_ord_id))
-    if known is None or known.fingerprint != origin.fingerprint:
-        return False
-    if known.order_id:
-        order = state.orders[known.order_id].state()
-    elif known.refused is not None:
-        order = known.refused
+    member_id, cl_ord_id = command.member_id, command.cl_ord_id
+    if known := state.remembered_orders.get((member_id, cl_ord_id)):
+        if known.fingerprint != origin.fingerprint:
+            return False
+        outcome, reason, order_id, refused = (
+            known.outcome,
+            known.reason,
+            known.order_id,
+            known.refused,
+        )
     else:
-        order = _nameless(member_id, cl_ord_id)
-    out.emit(Repeated(known.outcome, known.reason, order, cl_ord_id, known.orig_cl_ord_id))
+        record = state.retired.find(member_id, cl_ord_id)
+        if record is None or record.fingerprint != origin.fingerprint & 0xFFFFFFFF:
+            return False
+        outcome, reason, order_id, refused = record.outcome, record.reason, record.ref, None
+        if outcome == EventKind.REJECTED:
+            if not isinstance(command, NewOrder):
+                return False
+            order_id, refused = 0, order_state(command, origin.session_id, OrdStatus.REJECTED.value)
+    orig = getattr(command, "orig_cl_ord_id", "")
+    order = state.orders.get(order_id)
+    shown = order.state() if order else refused or _nameless(member_id, cl_ord_id)
+    if order or not order_id:
+        out.emit(Repeated(outcome, reason, shown, cl_ord_id, orig))
+        return True
+    shown = replace(shown, order_id=order_id)
+    if final := state.retired.order(member_id, order_id):
+        shown = replace(shown, ord_status=final.ord_status, instrument_id=final.instrument_id)
+    out.emit(RetiredRetry(outcome, reason, shown, cl_ord_id, orig))
     return True
 
 
@@ -46,7 +73,7 @@ def remember(
     origin: Origin,
     outcome: tuple[EventKind, int],
     *,
-    order: Order | None = None,
+    order_id: int = 0,
     orig_cl_ord_id: str = "",
     refused: OrderState | None = None,
 ) -> None:
@@ -57,23 +84,25 @@ def remember(
         key: member and cl_ord_id of the command.
         origin: whose fingerprint identifies a repeat.
         outcome: kind of the acknowledgement, and the reject or cancel reason or 0.
-        order: the order it was about.
+        order_id: the order it was about.
         orig_cl_ord_id: as the command gave it.
         refused: the refused new order.
     """
     kind, reason = outcome
     refusal = kind in {EventKind.REJECTED, EventKind.CANCEL_REJECTED}
-    if refusal and (reason in _NEVER_REMEMBERED or not key[1] or key in state.remembered_orders):
+    if refusal and (reason in _NEVER_REMEMBERED or not key[1] or state.knows_id(*key)):
         return
     state.remembered_orders[key] = RememberedOrder(
         origin.fingerprint,
         kind.value,
         reason,
-        order.order_id if order else 0,
+        order_id,
         orig_cl_ord_id,
         state.now_ns,
         refused,
     )
+    if kind not in {EventKind.ACCEPTED, EventKind.REPLACED}:
+        state.queue_id(*key)
 
 
 def _nameless(member_id: int, cl_ord_id: str) -> OrderState:

@@ -227,7 +227,7 @@ def _linked_order_is_unknown(t: Ticket) -> bool:
     if not name:
         return False
     known = t.state.remembered_orders.get((t.order.member_id, name))
-    if known is None or not known.order_id:
+    if known is None or known.order_id not in t.state.orders:
         return True
     other = t.state.orders[known.order_id]
     return not other.leaves_qty or other.cl_ord_id != name

@@ -227,7 +227,7 @@ def _is_out_of_band(_state: State, listing: Listing, order: NewOrder, _terms: Or
 
 
 def _is_duplicate(state: State, _: Listing, order: NewOrder, _terms: OrderTerms) -> bool:
-    return (order.member_id, order.cl_ord_id) in state.remembered_orders
+    return state.knows_id(order.member_id, order.cl_ord_id)
 
 
 def _would_take(state: State, listing: Listing, order: NewOrder, _terms: OrderTerms) -> bool:

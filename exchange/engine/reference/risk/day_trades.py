@@ -8,9 +8,10 @@ more; a correction moves quantities only. So the limit looks at trades that coun
 from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.risk.risk_books import Holding, TradeRecord
+from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
+from exchange.model.trade_record import TradeRecord
 
 BUYER = 1
 SELLER = 2
@@ -29,6 +30,8 @@ def count_day_trades(state: State, record: TradeRecord) -> None:
 
 def take_again(state: State, record: TradeRecord) -> None:
     """Take note of the new terms of a corrected trade, before they are booked."""
+    if record.trade_id < state.day_first_trade_id:
+        return
     for _, order, qty in _sides(state, record):
         _take(*_holding(state, order), qty)
 
@@ -38,7 +41,8 @@ def give_back(state: State, record: TradeRecord) -> None:
     for _, order, qty in _sides(state, record):
         held, position = _holding(state, order)
         # What comes back to a position is of today if the order had closed what is of today.
-        if order.is_day_trade or held.opened_qty * qty > 0:
+        is_of_today = record.trade_id >= state.day_first_trade_id
+        if is_of_today and (order.is_day_trade or held.opened_qty * qty > 0):
             held.opened_qty -= qty
         held.opened_qty = min(max(held.opened_qty, min(position, 0)), max(position, 0))
 
@@ -46,13 +50,22 @@ def give_back(state: State, record: TradeRecord) -> None:
 def uncount_day_trades(state: State, record: TradeRecord) -> None:
     """Take back the day trades of orders whose last execution was busted."""
     busted_qty = state.risk.busted_qty
-    for _, order, _ in _sides(state, record):
+    for side, order, _ in _sides(state, record):
+        if record.trade_id < state.day_first_trade_id:
+            if record.day_trades & side and record.executed_qty == order.cum_qty:
+                _uncount(state, order.account_id, state.trading_day - 1)
+            continue
         busted_qty[order.order_id] = busted_qty.get(order.order_id, 0) + record.executed_qty
         if order.is_day_trade and busted_qty[order.order_id] == order.cum_qty:
-            days = state.risk.day_trades[order.account_id]
-            days[state.trading_day] -= 1
-            if not days[state.trading_day]:
-                del days[state.trading_day]
+            _uncount(state, order.account_id, state.trading_day)
+
+
+def _uncount(state: State, account_id: int, day: int) -> None:
+    days = state.risk.day_trades.get(account_id, {})
+    if days.get(day, 0) > 1:
+        days[day] -= 1
+    else:
+        days.pop(day, None)
 
 
 def load_day_trades(state: State, record: TradeRecord) -> None:

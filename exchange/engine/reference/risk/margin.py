@@ -250,7 +250,7 @@ def _force(state: State, out: Emitter, account_id: int, instrument_id: int) -> N
         return
     member_id = state.accounts[account_id].member_id
     cl_ord_id = f"LIQ-{state.last_order_id + 1}"
-    while (member_id, cl_ord_id) in state.remembered_orders:
+    while state.knows_id(member_id, cl_ord_id):
         cl_ord_id += "."  # the member used that id itself
     command = NewOrder(
         member_id=member_id,
@@ -269,7 +269,9 @@ def _force(state: State, out: Emitter, account_id: int, instrument_id: int) -> N
     order = accept(state, listing, command, 0)
     order.cap_price = reach_of_forced(listing, side)
     origin = Origin(CommandKind.NEW_ORDER, 0, 0)
-    remember(state, (member_id, cl_ord_id), origin, (EventKind.ACCEPTED, 0), order=order)
+    remember(
+        state, (member_id, cl_ord_id), origin, (EventKind.ACCEPTED, 0), order_id=order.order_id
+    )
     out.emit(Accepted(order.state()))
     match(state, out, listing, order)
     if order.leaves_qty:

@@ -13,6 +13,7 @@ Data and the mutations that keep it in step; rules live in `pre_trade.py`, `marg
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
 import msgspec
@@ -26,6 +27,7 @@ from exchange.model.risk import (
     MemberLimits,
     Restriction,
 )
+from exchange.model.trade_record import TradeRecord
 
 VENUE = 0
 """The venue's own account in `cash`; accounts of members count from 1."""
@@ -46,37 +48,6 @@ class Holding(msgspec.Struct, gc=False):
     cost: int = 0
     realised: int = 0
     opened_qty: int = 0
-
-
-class TradeRecord(msgspec.Struct, gc=False):
-    """A trade of this day as it stands after corrections; what a bust must undo.
-
-    `status` is its `TradeStatus`, `scale` cash units per price unit and base unit, `realised` what
-    the trade added to each side's result, fees what each side paid. `executed_price` and
-    `executed_qty` are as it was made; `day_trades` says whose order made a day trade by it
-    (`day_trades.py`).
-    """
-
-    trade_id: int
-    instrument_id: int
-    price: int
-    qty: int
-    aggressor: int
-    status: int
-    is_future: int
-    day_trades: int
-    executed_price: int
-    executed_qty: int
-    scale: int
-    buy_order_id: int
-    sell_order_id: int
-    buy_account_id: int
-    sell_account_id: int
-    buy_realised: int
-    sell_realised: int
-    buy_fee: int
-    sell_fee: int
-    currency: str
 
 
 class Bucket(msgspec.Struct, gc=False):
@@ -107,6 +78,9 @@ class RiskBooks:
         self.holdings: dict[int, dict[int, Holding]] = {}
         self.exposures = Exposures()
         self.trades: dict[int, TradeRecord] = {}
+        self.first_recent_trade_id = 1
+        self.recalled: dict[int, TradeRecord] = {}
+        self.final_before: dict[int, int] = {}  # by instrument: retired trades below it are final
         self.busted_qty: dict[int, int] = {}
         self.member_buckets: dict[int, Bucket] = {}
         self.session_buckets: dict[int, Bucket] = {}
@@ -158,9 +132,25 @@ class RiskBooks:
         held = self.holdings.get(account_id, _NO_HOLDINGS).get(instrument_id)
         return held.cost if held else 0
 
+    def trade(self, trade_id: int) -> TradeRecord | None:
+        """A recent or recalled trade."""
+        return self.trades.get(trade_id) or self.recalled.get(trade_id)
+
+    def newest_trades(self) -> Iterator[TradeRecord]:
+        """The recent and recalled trades, newest first."""
+        yield from reversed(self.trades.values())
+        yield from (record for _, record in sorted(self.recalled.items(), reverse=True))
+
+    def forget_trades(self, before: int) -> None:
+        """Drop the trades below an id."""
+        self.trades = {key: record for key, record in self.trades.items() if key >= before}
+        self.recalled = {key: record for key, record in self.recalled.items() if key >= before}
+        self.first_recent_trade_id = max(self.first_recent_trade_id, before)
+
     def finish_trades(self, instrument_id: int) -> None:
         """No trade of this instrument until now can be busted or corrected any more."""
-        for record in self.trades.values():
+        self.final_before[instrument_id] = self.first_recent_trade_id
+        for record in self.newest_trades():
             if record.instrument_id == instrument_id and record.status == TradeStatus.STANDS:
                 record.status = TradeStatus.FINAL.value
 
@@ -169,8 +159,8 @@ class RiskBooks:
         return sum(self.day_trades.get(account_id, {}).values())
 
     def begin_trading_day(self, trading_day: int) -> None:
-        """Forget the trades of the day before, and the day trades of more than five days ago."""
-        self.trades, self.busted_qty = {}, {}
+        """Forget the busts of the day before, and the day trades of more than five days ago."""
+        self.busted_qty = {}
         for holdings in self.holdings.values():
             for held in holdings.values():
                 held.opened_qty = 0

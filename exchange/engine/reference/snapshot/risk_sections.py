@@ -11,7 +11,7 @@ from collections.abc import Iterable
 import msgspec
 
 from exchange.engine.reference.risk.day_trades import load_day_trades
-from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding, TradeRecord
+from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
@@ -29,6 +29,8 @@ from exchange.model.risk_records import (
     RESTRICTION,
     RISK_REFERENCE,
 )
+from exchange.model.rules_version import RULES_9
+from exchange.model.trade_record import TRADE_ROW, TradeRecord
 
 
 def _head_rows(state: State) -> list[r.RiskHeadRow]:
@@ -111,7 +113,8 @@ def _trade_rows(state: State) -> list[TradeRecord]:
 
 def _load_trade(state: State, row: TradeRecord) -> None:
     state.risk.trades[row.trade_id] = row
-    load_day_trades(state, row)
+    if state.rules_version < RULES_9:
+        load_day_trades(state, row)
 
 
 def _bucket_rows(state: State) -> Iterable[r.BucketRow]:
@@ -176,7 +179,7 @@ RISK_SECTIONS: tuple[Section, ...] = (
     Section(RESTRICTION, restrictions, _load_restriction),
     Section(r.CASH_ROW, _cash_rows, _load_cash),
     Section(r.HOLDING_ROW, _holding_rows, _load_holding),
-    Section(r.TRADE_ROW, _trade_rows, _load_trade),
+    Section(TRADE_ROW, _trade_rows, _load_trade),
     Section(r.BUCKET_ROW, _bucket_rows, _load_bucket),
     Section(r.DAY_TRADE_ROW, _day_trade_rows, _load_day_trade),
     Section(r.CALL_ROW, _call_rows, _load_call),

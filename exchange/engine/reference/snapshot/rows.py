@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import msgspec
 
-from exchange.engine.reference.risk.risk_books import TradeRecord
 from exchange.model.event import OrderState
 from exchange.model.instrument import Instrument
 from exchange.model.layout import Layout
@@ -244,13 +243,6 @@ CASH_ROW = Layout(CashRow, "account_id u32, amount i256, currency name")
 HOLDING_ROW = Layout(
     HoldingRow,
     "account_id u32, instrument_id u32, cost i256, realised i256, opened_qty i256",
-)
-TRADE_ROW = Layout(
-    TradeRecord,
-    "trade_id u64, instrument_id u32, price i64, qty i64, aggressor u8, status u8,"
-    "is_future u8, day_trades u8, executed_price i64, executed_qty i64, scale u64,"
-    "buy_order_id u64, sell_order_id u64, buy_account_id u32, sell_account_id u32,"
-    "buy_realised i256, sell_realised i256, buy_fee i256, sell_fee i256, currency name",
 )
 BUCKET_ROW = Layout(BucketRow, "of_session u8, target_id u32, level u64, ts_ns u64")
 DAY_TRADE_ROW = Layout(DayTradeRow, "account_id u32, trading_day u32, count u64")

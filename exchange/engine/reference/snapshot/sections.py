@@ -17,6 +17,7 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_SECTIONS
+from exchange.engine.reference.snapshot.retirement_sections import RETIREMENT_SECTIONS
 from exchange.engine.reference.snapshot.risk_sections import RISK_SECTIONS
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.snapshot.service_sections import SERVICE_SECTIONS
@@ -27,6 +28,7 @@ from exchange.model.event import OrderState
 from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
 from exchange.model.records import ACCOUNT, MEMBER
+from exchange.model.rules_version import RULES_9
 from exchange.model.terms import NO_TERMS
 
 
@@ -189,7 +191,7 @@ def _remembered_order_rows(state: State) -> Iterable[r.RememberedOrderRow]:
 
 
 def _load_remembered_order(state: State, row: r.RememberedOrderRow) -> None:
-    if row.order_id and row.order_id not in state.orders:
+    if row.order_id and row.order_id not in state.orders and state.rules_version < RULES_9:
         raise CodecError(f"cl_ord_id {row.cl_ord_id} names unknown order {row.order_id}")
     state.remembered_orders[row.member_id, row.cl_ord_id] = RememberedOrder(
         row.fingerprint,
@@ -265,6 +267,7 @@ SECTIONS: tuple[Section, ...] = (
     *RISK_SECTIONS,
     *DARK_SECTIONS,
     *SERVICE_SECTIONS,
+    *RETIREMENT_SECTIONS,
 )
 
 

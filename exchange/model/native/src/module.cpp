@@ -14,6 +14,7 @@
 #include "columns.hpp"
 #include "excerpts.hpp"
 #include "levels.hpp"
+#include "order_marks.hpp"
 #include "overview.hpp"
 #include "packing.hpp"
 #include "python_values.hpp"
@@ -40,6 +41,22 @@ PyObject* select(PyObject*, PyObject* args) {
                                      r.command_no, r.kind, static_cast<Py_ssize_t>(r.begin),
                                      static_cast<Py_ssize_t>(r.end)));
     });
+  });
+}
+
+PyObject* order_marks(PyObject*, PyObject* raw) {
+  std::string_view data;
+  if (!bytes(raw, data)) return nullptr;
+  return listed([&](PyObject* list) {
+    lockstep::OrderMarks marks;
+    if (!marks.scan(Batch(data))) return false;
+    for (auto& [no, page] : marks.pages) {
+      auto count = static_cast<Py_ssize_t>(page.slots.size());
+      if (!add(list, Py_BuildValue("(Ky#y#)", static_cast<unsigned long long>(no), page.slots.data(),
+                                   2 * count, page.offsets.data(), 4 * count)))
+        return false;
+    }
+    return true;
   });
 }
 
@@ -364,6 +381,7 @@ PyObject* columns(PyObject*, PyObject* args) {
 
 PyMethodDef methods[] = {
     {"columns", columns, METH_VARARGS, "Fields of events as (data, string offsets) per column."},
+    {"order_marks", order_marks, METH_O, "Where orders begin and end, by page of ids."},
     {"select", select, METH_VARARGS, "Where records of the wanted kinds stand."},
     {"excerpts", excerpts, METH_VARARGS, "Records of a stretch by whose they are, and its end."},
     {"overview", overview, METH_O, "What the feeds ask of every batch, at once."},

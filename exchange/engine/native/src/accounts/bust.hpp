@@ -11,6 +11,9 @@ template <class Command>
 Verdict judge_trade(State& s, const Command& c) {
   if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
   std::optional<TradeRecord> r = s.trades.find(c.trade_id);
+  if (r ? r->status == kStands && !(s.orders.find(r->buy_order_id) && s.orders.find(r->sell_order_id))
+        : s.is_retired_trade(c.trade_id))
+    return refuse(R::TRADE_RETIRED_, std::to_string(c.trade_id));
   if (!r) return refuse(R::UNKNOWN_TRADE_, std::to_string(c.trade_id));
   if (r->status != kStands)
     return refuse(r->status == kFinal ? R::TRADE_FINAL_ : R::TRADE_BUSTED_,

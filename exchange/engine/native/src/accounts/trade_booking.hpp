@@ -162,6 +162,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   r.is_future = l.is_future();
   r.executed_price = price;
   r.executed_qty = qty;
+  if (buy->in_dark_book() && s.rules_version >= kRules9) r.day_trades = kDarkTrade;
   r.scale = l.scale64;
   r.buy_order_id = buy->order_id;
   r.sell_order_id = sell->order_id;

@@ -6,11 +6,15 @@
 
 namespace lockstep {
 
+inline bool is_dark_trade(const State& s, const TradeRecord& r) {
+  const Order* o = s.orders.find(r.buy_order_id);
+  return o ? o->in_dark_book() : r.day_trades & kDarkTrade;
+}
 // The newest trade of the day that stands; none also where only former terms have any.
 inline std::optional<TradeRecord> newest_print(const State& s, uint32_t instrument_id) {
   auto found = s.trades.newest([&](const TradeRecord& r) {
     if (r.instrument_id != instrument_id || r.status == kBusted) return false;
-    return r.status == kFinal || !s.orders.find(r.buy_order_id)->in_dark_book();
+    return r.status == kFinal || !is_dark_trade(s, r);
   });
   if (found && found->status == kFinal) return {};
   return found;
@@ -23,8 +27,8 @@ inline bool auction_price_stands(const State& s, const Listing& l) {
   int64_t price = l.session.auction_close;
   int64_t needed = std::max<int64_t>(l.session.rules.min_closing_qty, 1);
   s.trades.newest([&](const TradeRecord& r) {
-    if (r.instrument_id != l.id() || s.orders.find(r.buy_order_id)->in_dark_book()) return false;
-    if (!is_of_auction(r, price)) return true;
+    if (r.instrument_id != l.id() || is_dark_trade(s, r)) return false;
+    if (!is_of_auction(r, price) || r.trade_id < s.window.day_first_trade_id) return true;
     if (r.status == kStands && r.price == price) needed -= r.qty;
     return needed <= 0;
   });
@@ -34,7 +38,7 @@ inline bool auction_price_stands(const State& s, const Listing& l) {
 inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int64_t price,
                               int64_t qty) {
   Listing& l = *s.listing(r.instrument_id);
-  if (s.orders.find(r.buy_order_id)->in_dark_book()) return;
+  if (is_dark_trade(s, r)) return;
   SessionState& session = l.session;
   auto closing = closing_price(l);
   bool stands = r.status == kStands;
@@ -42,6 +46,8 @@ inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int6
   bool is_last = l.last_price == price && l.last_qty == qty;
   if (is_last) {
     std::optional<TradeRecord> last = newest_print(s, l.id());
+    uint64_t today = s.window.day_first_trade_id;
+    if (last && last->trade_id < today && today <= r.trade_id) last.reset();
     session.has_traded &= last.has_value();
     l.last_price = last ? last->price : 0;
     l.last_qty = last ? last->qty : 0;

@@ -1,4 +1,4 @@
-// The order as the engine keeps it: one object from acceptance to the end of the day.
+// The order as the engine keeps it: one object from acceptance until it is retired.
 //
 // Invariant (R11.2): order_qty == cum_qty + leaves_qty while it is live, and leaves_qty == 0
 // exactly when it is not. Whoever changes an order keeps queues and indexes in step (state.hpp).
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "orders/client_ids.hpp"
+#include "memory/id_pages.hpp"
 #include "memory/pool.hpp"
 
 namespace lockstep {
@@ -181,97 +182,42 @@ struct Queue {
   }
 };
 
-// Which members occur in a page of orders, by the last bits of their ids: none is missed, and up to
-// 1024 members are told apart. Whoever looks for the orders of one passes over the other pages.
-class MemberMarks {
+// Orders by id. A value of the pages is the order's cache line in the region, counted from 1.
+class OrderMap {
  public:
-  void add(uint32_t member_id) { word(member_id) |= bit(member_id); }
-  bool may_have(uint32_t member_id) const {
-    return !member_id || (words_[member_id / 64 % kWords] & bit(member_id));
-  }
+  explicit OrderMap(Region& region) : base_(reinterpret_cast<uintptr_t>(region.begin()) - kLine) {}
 
- private:
-  static constexpr size_t kWords = 16;
-  static uint64_t bit(uint32_t member_id) { return uint64_t{1} << member_id % 64; }
-  uint64_t& word(uint32_t member_id) { return words_[member_id / 64 % kWords]; }
-  uint64_t words_[kWords] = {};
-};
-
-// Orders by an id that counts up: pages of references, found by shift and mask.
-template <class T>
-class IdMap {
- public:
-  explicit IdMap(Region& region) : pages_(region) {}
-
-  size_t size() const { return size_; }
-  [[gnu::always_inline]] T* find(uint64_t id) const {
-    const Page* page = page_of(id);
-    return page ? page->at[id & kMask].get() : nullptr;
+  size_t size() const { return pages_.size(); }
+  [[gnu::always_inline]] Order* find(uint64_t id) const {
+    uint32_t line = pages_.find(id);
+    return line ? at(line) : nullptr;
   }
-  void prefetch(uint64_t id) const {
-    if (const Page* page = page_of(id)) lockstep::prefetch(&page->at[id & kMask]);
+  void prefetch(uint64_t id) const { pages_.prefetch(id); }
+  [[gnu::always_inline]] void put(uint64_t id, Order* o) {
+    auto line = static_cast<uint32_t>((reinterpret_cast<uintptr_t>(o) - base_) / kLine);
+    pages_.put(id, line, o->member_id);
   }
-  // Under an id that has none yet.
-  [[gnu::always_inline]] void put(uint64_t id, T* value) {
-    uint64_t no = id >> kShift;
-    if (table_.empty()) first_ = no;
-    uint64_t apart = no < first_ ? first_ - no : no - first_;
-    if (apart > kPagesMax) throw Invariant("order ids lie too far apart");
-    if (no < first_) {
-      table_.insert(table_.begin(), apart, nullptr);
-      first_ = no;
-    } else if (apart >= table_.size()) {
-      table_.resize(apart + 1);
-    }
-    Page*& page = table_[no - first_];
-    if (!page) page = pages_.take();
-    page->at[id & kMask] = value;
-    page->members.add(value->member_id);
-    ++size_;
-  }
-  void clear() {
-    for (Page* page : table_)
-      if (page) pages_.give(page);
-    table_.clear();
-    size_ = 0;
-  }
+  [[gnu::always_inline]] void erase(uint64_t id) { pages_.erase(id); }
   // By id.
   template <class F>
   void each(F&& f) const {
-    each_from(0, 0, [&](T* value) {
-      f(value);
+    each_from(0, 0, [&](Order* o) {
+      f(o);
       return true;
     });
   }
-  // By id, for as long as `f` wants more; pages without orders of the member (0 = any) are left out.
+  // As IdPages::each_from.
   template <class F>
   void each_from(uint64_t id, uint32_t member_id, F&& f) const {
-    for (uint64_t no = std::max(id >> kShift, first_); no - first_ < table_.size(); ++no) {
-      const Page* page = table_[no - first_];
-      if (!page || !page->members.may_have(member_id)) continue;
-      for (uint64_t at = no == id >> kShift ? id & kMask : 0; at <= kMask; ++at)
-        if (T* value = page->at[at])
-          if (!f(value)) return;
-    }
+    pages_.each_from(id, member_id, [&](uint32_t line) { return f(at(line)); });
   }
 
  private:
-  static constexpr int kShift = 12;
-  static constexpr uint64_t kMask = (1 << kShift) - 1;
-  static constexpr uint64_t kPagesMax = 1 << 24;
-  struct alignas(64) Page {
-    Ref<T> at[1 << kShift];
-    MemberMarks members;
-  };
-  const Page* page_of(uint64_t id) const {
-    uint64_t no = (id >> kShift) - first_;
-    return no < table_.size() ? table_[no] : nullptr;
-  }
+  static constexpr uintptr_t kLine = alignof(Order);
+  Order* at(uint32_t line) const { return reinterpret_cast<Order*>(base_ + line * kLine); }
 
-  Pool<Page> pages_;
-  std::vector<Page*> table_;
-  uint64_t first_ = 0;
-  size_t size_ = 0;
+  uintptr_t base_;
+  IdPages pages_;
 };
 
 }  // namespace lockstep

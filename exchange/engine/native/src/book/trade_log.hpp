@@ -1,4 +1,4 @@
-// The trades of the day by a gapless id, packed: of each number only the bytes that it has.
+// The recent trades by a gapless id, packed: of each number only the bytes that it has.
 //
 // What is written stays as it is: trades that were busted or corrected stand beside it, and a split
 // makes all trades before it final at once.
@@ -23,15 +23,28 @@ class TradeLog {
  public:
   explicit TradeLog(const std::deque<std::string>& currencies) : currencies_(currencies) {}
 
+  std::map<uint64_t, TradeRecord> recalled;   // by id, all below first_id()
+  std::map<uint64_t, uint64_t> final_before;  // by instrument: retired trades below it are final
+
+  uint64_t first_id() const { return first_id_ + dropped_; }
   uint64_t next_id() const { return first_id_ + size_; }
-  // Forgets all; the next trade has this id.
-  void begin(uint64_t first_id) {
-    first_id_ = first_id;
-    size_ = 0;
-    marks_.clear();
-    changed_.clear();
-    finals_.clear();
-    if (bytes_.end() != bytes_.begin()) bytes_.clear();
+  size_t size() const { return size_ - dropped_; }
+  // Of an empty log: the next trade has this id.
+  void begin(uint64_t first_id) { first_id_ = first_id; }
+  // Drops the trades below an id. The others move to the front once most bytes are unused.
+  void drop_before(uint64_t id) {
+    if (id <= first_id()) return;
+    dropped_ = id - first_id_;
+    changed_.erase(changed_.begin(), changed_.lower_bound(id));
+    size_t blocks = (dropped_ - 1) / kMarked;
+    if (blocks <= marks_.size() / 2) return;
+    size_t unused = marks_[blocks];
+    bytes_.cut(std::copy(bytes_.begin() + unused, bytes_.end(), bytes_.begin()));
+    marks_.erase(marks_.begin(), marks_.begin() + static_cast<ptrdiff_t>(blocks));
+    for (size_t& mark : marks_) mark -= unused;
+    first_id_ += blocks * kMarked;
+    size_ -= blocks * kMarked;
+    dropped_ -= blocks * kMarked;
   }
   // The trade `next_id`; `currency` is the number of its currency.
   void add(const TradeRecord& r, uint32_t currency) {
@@ -57,7 +70,7 @@ class TradeLog {
       std::memcpy(at, &words[i], 8);
       at += length;
     }
-    uint32_t rest = currency << 8 | (r.day_trades & 3u) << 5 |
+    uint32_t rest = currency << 8 | (r.day_trades & 7u) << 5 |
                     static_cast<uint32_t>(r.is_future != 0) << 4 |
                     static_cast<uint32_t>(r.status & 3) << 2 | (r.aggressor & 3u);
     std::memcpy(head, &lengths, 8);
@@ -66,18 +79,18 @@ class TradeLog {
     ++size_;
   }
   std::optional<TradeRecord> find(uint64_t id) const {
-    uint64_t place = id - first_id_;
-    if (place >= size_) return {};
-    const uint8_t* at = bytes_.begin() + marks_[place / kMarked];
-    for (uint64_t i = place % kMarked; i; --i) at = after(at);
-    return read(at, id);
+    if (id >= first_id() && id < next_id()) return read(bytes_of(id - first_id_), id);
+    auto found = recalled.find(id);
+    return found == recalled.end() ? std::nullopt : std::optional(found->second);
   }
   // In the place of the trade that has its id.
-  void change(const TradeRecord& r) { changed_[r.trade_id] = r; }
+  void change(const TradeRecord& r) { (r.trade_id < first_id() ? recalled : changed_)[r.trade_id] = r; }
   // No trade of this instrument until now can be busted or corrected any more.
   void finish(uint32_t instrument_id) {
-    for (auto& [id, r] : changed_)
-      if (r.instrument_id == instrument_id && r.status == kStands) r.status = kFinal;
+    final_before[instrument_id] = first_id();
+    for (auto* records : {&changed_, &recalled})
+      for (auto& [id, r] : *records)
+        if (r.instrument_id == instrument_id && r.status == kStands) r.status = kFinal;
     finals_[instrument_id] = next_id();
   }
   // The newest trade for which `f` is true.
@@ -88,15 +101,18 @@ class TradeLog {
       const uint8_t* at = bytes_.begin() + marks_[block];
       size_t first = block * kMarked, count = 0;
       for (; count < kMarked && first + count < size_; at = after(at)) places[count++] = at;
-      while (count--)
+      while (count-- && first + count >= dropped_)
         if (TradeRecord r = read(places[count], first_id_ + first + count); f(r)) return r;
     }
+    for (auto at = recalled.rbegin(); at != recalled.rend(); ++at)
+      if (f(at->second)) return at->second;
     return {};
   }
   template <class F>
-  void each(F&& f) const {
-    const uint8_t* at = bytes_.begin();
-    for (uint64_t id = first_id_; id < next_id(); ++id, at = after(at)) f(read(at, id));
+  void each(F&& f, size_t most = SIZE_MAX) const {
+    if (!size()) return;
+    const uint8_t* at = bytes_of(dropped_);
+    for (uint64_t id = first_id(); id < next_id() && most--; ++id, at = after(at)) f(read(at, id));
   }
 
  private:
@@ -122,6 +138,11 @@ class TradeLog {
     auto lengths = load<uint64_t>(at);
     uint64_t pairs = (lengths & nibbles) + (lengths >> 4 & nibbles);
     return at + kHead + (pairs * ones >> 56);
+  }
+  const uint8_t* bytes_of(size_t place) const {
+    const uint8_t* at = bytes_.begin() + marks_[place / kMarked];
+    for (size_t i = place % kMarked; i; --i) at = after(at);
+    return at;
   }
   TradeRecord read(const uint8_t* at, uint64_t id) const {
     if (!changed_.empty())
@@ -153,7 +174,7 @@ class TradeLog {
     r.aggressor = rest & 3;
     r.status = rest >> 2 & 3;
     r.is_future = rest >> 4 & 1;
-    r.day_trades = rest >> 5 & 3;
+    r.day_trades = rest >> 5 & 7;
     r.executed_price = r.price;
     r.executed_qty = r.qty;
     r.currency = currencies_[rest >> 8];
@@ -168,8 +189,8 @@ class TradeLog {
   std::vector<size_t> marks_;
   std::map<uint64_t, TradeRecord> changed_;  // by id: busted, corrected, or not to be packed
   std::map<uint32_t, uint64_t> finals_;      // by instrument: the first trade that is not final
-  uint64_t first_id_ = 1;
-  size_t size_ = 0;
+  uint64_t first_id_ = 1;                    // of the first trade in `bytes_`
+  size_t size_ = 0, dropped_ = 0;            // trades there, and how many of them are dropped
 };
 
 }  // namespace lockstep

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/admin.hpp"
+#include "retirement/retire.hpp"
 
 namespace lockstep {
 
@@ -13,6 +14,7 @@ inline Verdict judge(State& s, const ActivateRules& c) {
 }
 inline void convert_state(State& s, uint32_t version) {
   s.rules_version = version;
+  start_retiring(s);
 }
 inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   out.emit(RulesActivated{c.version, s.rules_version});

@@ -69,6 +69,7 @@ void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, u
     out.emit(AdminAccepted{origin.kind, repeated, v.target_id, c.request_id, operator_});
     if (!repeated) take_effect(s, out, c);
   }
+  if (v.reason == R::TRADE_RETIRED_) return;  // the node recalls the trade and asks again
   s.remembered_requests.try_emplace(key, RememberedRequest{origin.fingerprint, v.target_id,
                                                            static_cast<uint16_t>(v.reason),
                                                            s.now_ns(), v.detail});

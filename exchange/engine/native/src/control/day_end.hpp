@@ -2,6 +2,7 @@
 #pragma once
 
 #include "auctions/call_end.hpp"
+#include "retirement/retire.hpp"
 
 namespace lockstep {
 
@@ -36,7 +37,7 @@ inline void end_trading_day(State& s, Emitter& out, uint64_t ended_ns) {
     s.calls_touched.insert(l.id());
   }
   settle_variation(s, out);
-  s.begin_trading_day(ended_ns);
+  begin_trading_day(s, ended_ns);
   out.emit(TradingDayChanged{s.head.trading_day});
 }
 

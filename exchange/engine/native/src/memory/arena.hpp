@@ -1,4 +1,4 @@
-// Bytes of the day, one behind the other: what is written is never moved, and goes all at once.
+// Consecutive bytes at stable addresses.
 #pragma once
 
 #include "memory/region.hpp"
@@ -9,18 +9,14 @@ class Arena {
  public:
   uint8_t* begin() const { return region_.begin(); }
   uint8_t* end() const { return next_; }
-  // Zeroed bytes behind all others.
+  // Bytes behind all others.
   [[gnu::always_inline]] uint8_t* take(size_t size) {
     if (size > static_cast<size_t>(limit_ - next_)) [[unlikely]] grow(size);
     prefetch(next_ + 512);  // written soon after, as in Pool
     return std::exchange(next_, next_ + size);
   }
-  // Gives back the last bytes, from `at` on, which nobody wrote to.
+  // Gives back the last bytes, from `at` on.
   void cut(uint8_t* at) { next_ = at; }
-  void clear() {
-    region_.clear();
-    next_ = limit_ = begin();
-  }
 
  private:
   [[gnu::cold, gnu::noinline]] void grow(size_t size) {

@@ -27,8 +27,6 @@ class Region {
     if (used_ > open_) [[unlikely]] open();
     return begin_ + used_ - size;
   }
-  // Gives all memory back.
-  void clear() { madvise(begin_, std::exchange(used_, 0), MADV_DONTNEED); }
 
  private:
   // Makes memory of the addresses up to `used_`, in huge pages once there is more than one: a small

@@ -15,16 +15,29 @@ template <class Command>
   Remembered* known = s.names->find(c.member_id, c.orig_cl_ord_id);
   if (!known || !known->order_id) return nullptr;
   Order* o = s.orders.find(known->order_id);
-  return o->cl_ord_id() == c.orig_cl_ord_id ? o : nullptr;
+  return o && o->cl_ord_id() == c.orig_cl_ord_id ? o : nullptr;
 }
 template <class Command>
 void reject_request(State& s, Emitter& out, const Command& c, const Origin& origin, Reason reason,
                     Order* o, bool is_replace) {
-  remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, o, c.orig_cl_ord_id, nullptr);
-  out.emit(CancelRejected{static_cast<uint16_t>(reason), is_replace,
-                          o ? o->ord_status : uint8_t{0}, c.member_id,
-                          o ? o->instrument_id : 0u, o ? o->order_id : 0u, c.cl_ord_id,
-                          c.orig_cl_ord_id});
+  CancelRejected e{static_cast<uint16_t>(reason), is_replace, 0, c.member_id, 0, 0, c.cl_ord_id,
+                   c.orig_cl_ord_id};
+  auto about = [&](uint64_t order_id, const auto& order) {
+    e.order_id = order_id;
+    e.ord_status = order.ord_status;
+    e.instrument_id = order.instrument_id;
+  };
+  if (o) {
+    about(o->order_id, *o);
+  } else if (const PackedId* last = c.order_id ? s.retired.order(c.member_id, c.order_id)
+                                               : s.retired.find({c.member_id, c.orig_cl_ord_id});
+             last && last->ord_status) {
+    about(last->ref, *last);
+    if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
+  }
+  remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id,
+           nullptr);
+  out.emit(e);
 }
 [[gnu::always_inline]]
 inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Origin& origin) {
@@ -36,11 +49,11 @@ inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Orig
   return 0;
 }
 inline void cancel_order(State& s, Emitter& out, const CancelOrder& c, const Origin& origin) {
-  if (answer_repeat(s, out, origin)) return;
+  if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
   if (Reason reason = refuse_cancel(s, c, o, origin))
     return reject_request(s, out, c, origin, reason, o, false);
-  remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REQUESTED_, o, c.orig_cl_ord_id,
+  remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REQUESTED_, o->order_id, c.orig_cl_ord_id,
            nullptr);
   cancel(s, out, o, CancelReason::REQUESTED_, c.cl_ord_id);
 }
@@ -58,14 +71,14 @@ inline Reason refuse_mass_cancel(State& s, const MassCancel& c, const Origin& or
   return 0;
 }
 inline void mass_cancel(State& s, Emitter& out, const MassCancel& c, const Origin& origin) {
-  if (answer_repeat(s, out, origin)) return;
+  if (answer_repeat(s, out, c, origin)) return;
   if (Reason reason = refuse_mass_cancel(s, c, origin)) {
-    remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, nullptr, "", nullptr);
+    remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, 0, "", nullptr);
     out.emit(CancelRejected{static_cast<uint16_t>(reason), 0, 0, c.member_id, 0, 0, c.cl_ord_id,
                             ""});
     return;
   }
-  remember(s, nullptr, origin, EventKind::MASS_CANCELED_, 0, nullptr, "", nullptr);
+  remember(s, nullptr, origin, EventKind::MASS_CANCELED_, 0, 0, "", nullptr);
   auto orders = s.select(c.member_id, c.account_id, c.instrument_id, c.side);
   out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side,
                         static_cast<uint32_t>(orders.size()), c.cl_ord_id});

@@ -46,6 +46,24 @@ class NameTable {
     else
       make_room_and_put(slot);
   }
+  // A slot that was put.
+  [[gnu::always_inline]] void erase(const Slot& slot) {
+    --size_;
+    Part* part = part_of(slot.hash);
+    Slot* slots = part->slots;
+    size_t gap = slot.hash & kMask;
+    for (; slots[gap].place != slot.place; gap = (gap + 1) & kMask)
+      if (!slots[gap].place) [[unlikely]] {
+        std::erase_if(crowd_, [&](const Slot& other) { return other.place == slot.place; });
+        return;
+      }
+    // Later slots move up if a search for them would otherwise stop at the gap.
+    for (size_t i = (gap + 1) & kMask; slots[i].place; i = (i + 1) & kMask)
+      if (((i - slots[i].hash) & kMask) >= ((i - gap) & kMask))
+        slots[std::exchange(gap, i)] = slots[i];
+    slots[gap] = {};
+    --part->count;
+  }
 
  private:
   static constexpr size_t kSlots = 4096, kMask = kSlots - 1, kFull = kSlots / 8 * 5;

@@ -10,15 +10,17 @@ namespace lockstep {
 // A member's name for a command, with the hash of both.
 struct NameKey {
   std::string_view text;
+  uint64_t key = 0;  // part of the snapshot format: `id_key` of the reference engine
   uint32_t member_id = 0;
   uint32_t hash = 0;
 
   NameKey() = default;
-  // `known` is the hash where somebody made it already, else 0.
-  [[gnu::always_inline]] NameKey(uint32_t member, std::string_view name, uint32_t known = 0)
+  // `known` is the key where somebody made it already, else 0.
+  [[gnu::always_inline]] NameKey(uint32_t member, std::string_view name, uint64_t known = 0)
       : text(name.data(), name.size()),  // word by word: a wide load would wait for their stores
+        key(known ? known : key_of(member, name)),
         member_id(member),
-        hash(known ? known : hash_of(member, name)) {}
+        hash(static_cast<uint32_t>(key ^ key >> 32)) {}
 
  private:
   static uint64_t fold(uint64_t a, uint64_t b) {
@@ -34,15 +36,19 @@ struct NameKey {
     auto byte = [p](size_t i) { return static_cast<uint64_t>(static_cast<unsigned char>(p[i])); };
     return byte(0) | byte(n >> 1) << 8 | byte(n - 1) << 16;
   }
-  [[gnu::always_inline]] static uint32_t hash_of(uint32_t member, std::string_view name) {
+  [[gnu::always_inline]] static uint64_t key_of(uint32_t member, std::string_view name) {
     const char* p = name.data();
     size_t n = name.size();
-    uint64_t h = member * 0x9E3779B97F4A7C15ull + n;
+    uint64_t h = (uint64_t{member} << 8 | n) * 0x9E3779B97F4A7C15ull;
     for (size_t at = 0; at + 8 < n; at += 8) h = fold(h ^ load<uint64_t>(p + at), 0xC2B2AE3D27D4EB4Full);
-    h = fold(h ^ tail(p, n), 0x165667B19E3779F9ull);
-    return static_cast<uint32_t>(h ^ (h >> 32));
+    return fold(h ^ tail(p, n), 0x165667B19E3779F9ull);
   }
 };
+
+// Whether an id with this outcome became the id of an order.
+constexpr bool is_naming(int outcome) {
+  return outcome == EventKind::ACCEPTED_ || outcome == EventKind::REPLACED_;
+}
 
 // A used cl_ord_id and what came of it; an order's name is one of these. Behind it in memory stand
 // the text, then what few have: the name that a request referred to, and the order that was refused.
@@ -52,7 +58,9 @@ class Remembered {
   uint64_t ts_ns = 0;
   uint32_t member_id = 0;
   uint16_t reason = 0;
-  uint8_t outcome = 0;
+  uint8_t outcome = 0;  // 0 = not in the table
+
+  constexpr Remembered() : size_(0), has_orig_(false), is_refused_(false) {}
 
   std::string_view name() const { return {text(), size_}; }
   std::string_view orig() const {
@@ -131,6 +139,9 @@ class Remembered {
 
 static_assert(sizeof(Remembered) == 40);
 
+// Stands for an id of which only the compact record is left.
+inline constexpr Remembered kRetiredName;
+
 // Memories by name, one behind the other, and a table that tells where.
 class Names {
  public:
@@ -156,24 +167,24 @@ class Names {
     table_.put({hash, static_cast<uint32_t>(place_of(r))});
   }
   void put(Remembered* r) { put(r, NameKey(r->member_id, r->name()).hash); }
-  // The same memory among others, where it can be found.
-  static Remembered* copy_to(Names& to, const Remembered& r) {
-    size_t size = r.bytes();
-    auto* fresh = static_cast<Remembered*>(to.room(size));
-    std::memcpy(static_cast<void*>(fresh), &r, size);
-    to.put(fresh);
-    return fresh;
+  [[gnu::always_inline]] void erase(const Remembered* r, uint32_t hash) {
+    table_.erase({hash, static_cast<uint32_t>(place_of(r))});
+    forget(r);
   }
-  // Lets go of a memory that was made and never put.
-  void forget(Remembered* r) { r->member_id = 0; }
+  // Frees a record that is not in the table. It keeps its size, which `each` steps over.
+  [[gnu::always_inline]] void forget(const Remembered* r) {
+    auto* freed = const_cast<Remembered*>(r);
+    freed->outcome = 0;
+    freed->order_id = std::exchange(free_[whole_units(r->bytes()) / kUnit], place_of(r));
+  }
   size_t size() const { return table_.size(); }
-  // In the order in which they were made.
+  // All that are in the table, in no particular order; `f` may erase the one that it gets.
   template <class F>
   void each(F&& f) const {
     if (!size()) return;
     for (const uint8_t* at = memories_.begin() + kUnit; at < memories_.end();) {
       auto* r = reinterpret_cast<const Remembered*>(at);
-      if (r->member_id) f(r);
+      if (r->outcome) f(r);
       at += whole_units(r->bytes());
     }
   }
@@ -185,6 +196,11 @@ class Names {
   }
   static size_t whole_units(size_t size) { return (size + kUnit - 1) / kUnit * kUnit; }
   [[gnu::always_inline]] void* room(size_t size) {
+    if (uint64_t& first = free_[whole_units(size) / kUnit]) {
+      Remembered* again = memory(static_cast<uint32_t>(first));
+      first = again->order_id;
+      return again;
+    }
     if (memories_.end() == memories_.begin()) [[unlikely]]
       memories_.take(kUnit);  // no memory has place 0
     void* at = memories_.take(whole_units(size));
@@ -197,6 +213,7 @@ class Names {
 
   Arena memories_;
   NameTable table_;
+  uint64_t free_[32] = {};  // lists of free places by size in units, linked through order_id
 };
 
 }  // namespace lockstep

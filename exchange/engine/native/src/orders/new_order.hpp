@@ -43,22 +43,8 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
 
 [[gnu::noinline]] inline void reject_new_order(State& s, Emitter& out, const NewOrder& c,
                                                const Origin& origin, Reason reason) {
-  OrderState refused;
-  refused.member_id = c.member_id;
-  refused.account_id = c.account_id;
-  refused.instrument_id = c.instrument_id;
-  refused.session_id = origin.session_id;
-  refused.side = c.side;
-  refused.ord_type = c.ord_type;
-  refused.time_in_force = c.time_in_force;
-  refused.stp = c.stp;
-  refused.ord_status = OrdStatus::REJECTED_;
-  refused.flags = c.flags;
-  refused.order_qty = c.order_qty;
-  refused.price = c.price;
-  refused.expire_ts_ns = c.expire_ts_ns;
-  refused.cl_ord_id = c.cl_ord_id;
-  remember(s, nullptr, origin, EventKind::REJECTED_, reason, nullptr, "", &refused);
+  OrderState refused = rejected_state(c, origin);
+  remember(s, nullptr, origin, EventKind::REJECTED_, reason, 0, "", &refused);
   out.emit(Rejected{static_cast<uint16_t>(reason), refused});
 }
 // A function of its own: behind forty ways to be refused the compiler takes this for code that
@@ -71,7 +57,7 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   take_token(s, o->member_id, origin.session_id);
   if (has_terms(terms)) take_terms(s, l, o, terms);
   s.watch(o);
-  remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o, "", nullptr);
+  remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
   if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
   if (is_stop(o->ord_type))
@@ -81,7 +67,7 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
 }
 inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
                       const Origin& origin) {
-  if (answer_repeat(s, out, origin)) return;
+  if (answer_repeat(s, out, c, origin)) return;
   if (Reason reason = refuse_new_order(s, c, origin, terms))
     return reject_new_order(s, out, c, origin, reason);
   take_new_order(s, out, c, terms, origin);

@@ -89,7 +89,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
 }
 inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
                           const ChangedTerms& changed, const Origin& origin) {
-  if (answer_repeat(s, out, origin)) return;
+  if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
   if (Reason reason = refuse_replace_request(s, c, origin.session_id, o))
     return reject_request(s, out, c, origin, reason, o, true);
@@ -99,15 +99,15 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
   if (Reason reason = refuse_change(s, l, r, origin))
     return reject_request(s, out, c, origin, reason, o, true);
   if (r.order_qty <= o->cum_qty) {
-    remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REPLACED_TO_CUM_QTY_, o,
+    remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REPLACED_TO_CUM_QTY_, o->order_id,
              c.orig_cl_ord_id, nullptr);
     return cancel(s, out, o, CancelReason::REPLACED_TO_CUM_QTY_, c.cl_ord_id);
   }
   bool reduces = r.is_reduction();
   Remembered* name = s.names->make(c.member_id, c.cl_ord_id, c.orig_cl_ord_id);
-  remember(s, name, origin, EventKind::REPLACED_, 0, o, c.orig_cl_ord_id, nullptr);
+  remember(s, name, origin, EventKind::REPLACED_, 0, o->order_id, c.orig_cl_ord_id, nullptr);
   std::string former(o->cl_ord_id());
-  o->name = name;
+  s.queue_id(std::exchange(o->name, name));
   o->last_ts_ns = s.now_ns();
   if (reduces) {
     s.lower(o, o->order_qty - r.order_qty);

@@ -106,7 +106,7 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
     Remembered* known = s.names->find(o.member_id, t.oco_cl_ord_id);
     if (!known || !known->order_id) return R::UNKNOWN_LINKED_ORDER_;
     Order* other = s.orders.find(known->order_id);
-    if (!other->leaves_qty || other->cl_ord_id() != t.oco_cl_ord_id)
+    if (!other || !other->leaves_qty || other->cl_ord_id() != t.oco_cl_ord_id)
       return R::UNKNOWN_LINKED_ORDER_;
     if (other->linked_id() || other->account_id != o.account_id ||
         other->instrument_id != o.instrument_id || other->in_dark_book())

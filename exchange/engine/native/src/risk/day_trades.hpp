@@ -68,6 +68,7 @@ void each_side(State& s, const TradeRecord& r, F&& f) {
 }
 // Takes note of the new terms of a corrected trade, before they are booked.
 inline void take_again(State& s, const TradeRecord& r) {
+  if (r.trade_id < s.window.day_first_trade_id) return;
   each_side(s, r, [&](uint8_t, Order* o, int64_t qty) {
     move_opened(s.holding(o->account_id, r.instrument_id), qty);
   });
@@ -78,19 +79,24 @@ inline void give_back_opened(State& s, const TradeRecord& r) {
     Line& held = s.holding(o->account_id, r.instrument_id);
     // What comes back to a position is of today if the order had closed what is of today.
     bool opened = held.opened_qty && (held.opened_qty > 0) == (qty > 0);
-    if (o->is_day_trade || opened) held.opened_qty -= qty;
+    bool is_of_today = r.trade_id >= s.window.day_first_trade_id;
+    if (is_of_today && (o->is_day_trade || opened)) held.opened_qty -= qty;
     i128 least = std::min<i128>(held.qty, 0), most = std::max<i128>(held.qty, 0);
     held.opened_qty = std::min(std::max(held.opened_qty, least), most);
   });
 }
 // Takes back the day trades of orders whose last execution was busted.
 inline void uncount_day_trades(State& s, const TradeRecord& r) {
-  each_side(s, r, [&](uint8_t, Order* o, int64_t) {
-    int64_t busted = s.busted_qty[o->order_id] += r.executed_qty;
-    if (!o->is_day_trade || busted != o->cum_qty) return;
+  each_side(s, r, [&](uint8_t side, Order* o, int64_t) {
+    uint32_t day = s.head.trading_day;
+    if (r.trade_id < s.window.day_first_trade_id) {
+      if (!(r.day_trades & side) || r.executed_qty != o->cum_qty) return;
+      --day;
+    } else if ((s.busted_qty[o->order_id] += r.executed_qty) != o->cum_qty || !o->is_day_trade) {
+      return;
+    }
     auto& days = s.account(o->account_id)->day_trades;
-    auto today = days.find(s.head.trading_day);
-    if (!--today->second) days.erase(today);
+    if (auto found = days.find(day); found != days.end() && !--found->second) days.erase(found);
   });
 }
 // Takes from a trade of a snapshot what its orders and busts say here.

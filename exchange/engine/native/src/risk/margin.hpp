@@ -119,7 +119,7 @@ inline void force(State& s, Emitter& out, uint32_t account_id, uint32_t instrume
   if (!order_qty) return;
   uint32_t member_id = s.account(account_id)->row.member_id;
   std::string name = "LIQ-" + std::to_string(s.head.last_order_id + 1);
-  while (s.names->find(member_id, name)) name += ".";
+  while (s.known_id({member_id, name})) name += ".";
   NewOrder c;
   c.member_id = member_id;
   c.account_id = account_id;
@@ -133,7 +133,7 @@ inline void force(State& s, Emitter& out, uint32_t account_id, uint32_t instrume
   Order* o = accept(s, l, c, 0);
   s.extras_of(o).cap_price = reach_of_forced(l, side);
   remember(s, const_cast<Remembered*>(o->name),
-           {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)}, EventKind::ACCEPTED_, 0, o, "", nullptr);
+           {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)}, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
   match(s, out, l, o);
   if (o->leaves_qty) cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);

@@ -1,6 +1,8 @@
 // Restore: bytes that `SnapshotWriter` could have written become a state, all others are refused.
 #pragma once
 
+#include "retirement/commands.hpp"
+#include "retirement/retire.hpp"
 #include "risk/limits.hpp"
 #include "snapshot/snapshot_writer.hpp"
 
@@ -135,7 +137,9 @@ class SnapshotReader {
       s.kill_switches[{r.scope, r.target_id}] = {std::string(r.operator_), std::string(r.reason),
                                                  r.ts_ns};
     });
-    section<OrderRow>([&](const OrderRow& r) { load_order(r); });
+    section<OrderRow>([&](const OrderRow& r) {
+      if (!restore_order(s, r)) throw BadSnapshot("an order is of nobody");
+    });
     section<TermsRow>([&](const TermsRow& r) {
       Order& o = order(r.order_id);
       Extras& extras = s.extras_of(&o);
@@ -167,6 +171,7 @@ class SnapshotReader {
     load_risk();
     load_dark();
     if (s.rules_version >= kRules9) load_services();
+    if (s.rules_version >= kRules9) load_retirement();
     index_open_orders();
     for (auto& l : s.listings) {
       l->book.changes([](const LevelChanged&) {});
@@ -177,34 +182,27 @@ class SnapshotReader {
     s.dark_touched.clear();
     if (in_.left()) throw BadSnapshot("bytes left over");
   }
-  void load_order(const OrderRow& r) {
+  void load_retirement() {
     State& s = *state_;
-    const OrderState& t = r.order;
-    if (!s.listing(t.instrument_id) || !s.account(t.account_id) || !s.member(t.member_id) ||
-        !t.order_id || s.orders.find(t.order_id) || !is_Side(t.side))
-      throw BadSnapshot("an order is of nobody");
-    Order* o = s.order_pool.take();
-    o->order_id = t.order_id;
-    o->member_id = t.member_id;
-    o->account_id = t.account_id;
-    o->instrument_id = t.instrument_id;
-    o->session_id = t.session_id;
-    o->side = t.side;
-    o->ord_type = t.ord_type;
-    o->time_in_force = t.time_in_force;
-    o->stp = t.stp;
-    o->ord_status = t.ord_status;
-    o->flags = t.flags;
-    o->order_qty = t.order_qty;
-    o->cum_qty = t.cum_qty;
-    o->leaves_qty = t.leaves_qty;
-    o->price = t.price;
-    if (t.expire_ts_ns) s.extras_of(o).expire_ts_ns = t.expire_ts_ns;
-    o->cum_notional = t.cum_notional;
-    o->entry_ts_ns = r.entry_ts_ns;
-    o->last_ts_ns = r.last_ts_ns;
-    o->name = s.names->make(t.member_id, t.cl_ord_id);
-    s.orders.put(o->order_id, o);
+    section<WindowRow>([&](const WindowRow& r) { s.window = r; });
+    section<PairRow>([&](const PairRow& r) { s.trade_marks.push_back(r); });
+    section<PairRow>([&](const PairRow& r) { s.trades.final_before[r.key] = r.value; });
+    section<PairRow>([&](const PairRow& r) { s.busted_qty[r.key] = static_cast<int64_t>(r.value); });
+    section<PairRow>([&](const PairRow& r) { order(r.key).is_day_trade = true; });
+    section<TradeRecord>([&](const TradeRecord& r) { recall(s, RecallTrade{r}); });
+    std::set<const Remembered*> queued;
+    section<RecentRow>([&](const RecentRow& r) {
+      const Remembered* name = &known(s.names->find(r.member_id, r.cl_ord_id), "cl_ord_id");
+      Order* o = named_order(s, name);
+      if (!s.member(r.member_id) || (o && o->leaves_qty) || !queued.insert(name).second)
+        throw BadSnapshot("an id cannot be in the recent queue");
+      s.recent.push_back({r.ts_ns, name, o});
+    });
+    section<RunRow>([&](const RunRow& r) {
+      known(s.member(r.member_id), "member");
+      for (const RetiredId& id : r.records) s.retired.add(r.member_id, r.second, id, r.is_released);
+    });
+    s.retired.flush();
   }
   void load_memories() {
     State& s = *state_;
@@ -214,11 +212,12 @@ class SnapshotReader {
                              r.is_refused ? &r.refused : nullptr);
       };
       Remembered* n = nullptr;
-      if (r.order_id) {
+      if (r.order_id && (s.rules_version < kRules9 || s.orders.find(r.order_id))) {
         Order& o = order(r.order_id);
-        if (o.name->member_id == r.member_id && o.cl_ord_id() == r.cl_ord_id) {
+        if (is_naming(r.outcome) && !o.name->outcome && o.member_id == r.member_id &&
+            o.cl_ord_id() == r.cl_ord_id) {
           if (!r.orig_cl_ord_id.empty()) {
-            s.names->forget(const_cast<Remembered*>(o.name));
+            s.names->forget(o.name);
             o.name = make();
           }
           n = const_cast<Remembered*>(o.name);
@@ -288,7 +287,7 @@ class SnapshotReader {
       TradeRecord kept = r;
       kept.currency = s.currencies[currency];
       s.trades.add(kept, currency);
-      load_day_trades(s, kept);
+      if (s.rules_version < kRules9) load_day_trades(s, kept);
     });
     if (!has_trades) s.trades.begin(s.head.last_trade_id + 1);
     section<BucketRow>([&](const BucketRow& r) {

@@ -21,6 +21,20 @@ inline DarkBookRow dark_row(const DarkBook& d) {
   return {d.rules, d.tried_price, d.cross_ns, d.held_ns, d.indicated[0], d.indicated[1], d.indicated[2]};
 }
 
+// A RunRow whose records are written as they come, because its vector would need malloc.
+template <class Next>
+struct StreamedRun {
+  const RunRow& head;
+  uint16_t count;
+  Next next;
+
+  friend void put(Pen& out, const StreamedRun& run) {
+    put(out, run.head);
+    Pen{out.at - sizeof run.count}.u16(run.count);
+    for (uint16_t i = 0; i < run.count; ++i) put(out, run.next());
+  }
+};
+
 class SnapshotWriter {
  public:
   SnapshotWriter(State& s, Out& out) : s_(s), out_(out) {}
@@ -54,6 +68,7 @@ class SnapshotWriter {
     risk();
     dark();
     if (s_.rules_version >= kRules9) services();
+    if (s_.rules_version >= kRules9) retirement();
   }
 
  private:
@@ -338,6 +353,35 @@ class SnapshotWriter {
     end();
     begin();
     for (auto& end : s_.day_ends) row(end);
+    end();
+  }
+  template <class Items>
+  void pairs(const Items& items) {
+    begin();
+    for (auto& [key, value] : items) row(PairRow{key, static_cast<uint64_t>(value)});
+    end();
+  }
+  void retirement() {
+    begin();
+    row(s_.window);
+    end();
+    pairs(s_.trade_marks);
+    pairs(s_.trades.final_before);
+    pairs(s_.busted_qty);
+    begin();
+    for (Order* o : orders_)
+      if (o->is_day_trade) row(PairRow{o->order_id, 1});
+    end();
+    begin();
+    for (auto& [id, r] : s_.trades.recalled) row(r);
+    end();
+    begin();
+    for (const RecentId& id : s_.recent) row(RecentRow{id.ts_ns, id.name->member_id, id.name->name()});
+    end();
+    begin();
+    s_.retired.each_run([&](const RunRow& head, uint16_t count, auto& next) {
+      row(StreamedRun<decltype(next)>{head, count, next});
+    });
     end();
   }
   void services() {

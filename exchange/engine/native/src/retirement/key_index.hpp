@@ -1,0 +1,122 @@
+// Places of records by a 64-bit key that the records hold: about 9 bytes per record, and usually
+// one cache line per search.
+//
+// There are many small tables of different sizes. They double at different moments, so no command
+// waits long and memory grows evenly.
+#pragma once
+
+#include <array>
+#include <bit>
+#include <memory>
+#include <utility>
+
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
+#include "load.hpp"
+
+namespace lockstep {
+
+template <class Record>
+class KeyIndex {
+ public:
+  explicit KeyIndex(const Record* records) : records_(records) {}
+
+  [[gnu::always_inline]] void prefetch(uint64_t key) const {
+    const Table& t = tables_[key >> kShift];
+    lockstep::prefetch(t.buckets.get() + t.home(key));
+  }
+  // The first place with this key that `is` accepts; 0 = none.
+  template <class Is>
+  [[gnu::always_inline]] uint32_t find(uint64_t key, Is&& is) const {
+    const Table& t = tables_[key >> kShift];
+    for (uint32_t at = t.home(key), left = t.size; left--; at = t.after(at)) {
+      const Bucket& b = t.buckets[at];
+      for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1) {
+        uint32_t place = b.places[std::countr_zero(hits)];
+        if (records_[place].key == key && is(place)) return place;
+      }
+      if (!b.passed) break;
+    }
+    return 0;
+  }
+  [[gnu::always_inline]] void put(uint32_t place) {
+    uint64_t key = records_[place].key;
+    Table& t = tables_[key >> kShift];
+    if (t.count++ == t.size * kFull) [[unlikely]] grow(t, key >> kShift);
+    t.put(key, place);
+  }
+  void erase(uint32_t place) {
+    uint64_t key = records_[place].key;
+    Table& t = tables_[key >> kShift];
+    --t.count;
+    for (uint32_t at = t.home(key);; at = t.after(at)) {
+      Bucket& b = t.buckets[at];
+      for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1)
+        if (int slot = std::countr_zero(hits); b.places[slot] == place) {
+          b.tags[slot] = 0;
+          return;
+        }
+      --b.passed;
+    }
+  }
+
+ private:
+  static constexpr int kShift = 54;
+  static constexpr uint32_t kSlots = 12, kFull = 10;
+  static uint8_t tag_of(uint64_t key) { return static_cast<uint8_t>(key >> 32 | 1); }
+
+  struct alignas(64) Bucket {
+    uint8_t tags[kSlots];  // 0 = free
+    uint32_t passed;       // records that found this bucket full and went on
+    uint32_t places[kSlots];
+
+    // One bit for each slot with this tag.
+    [[gnu::always_inline]] unsigned match(uint8_t tag) const {
+#ifdef __SSE2__
+      __m128i equal = _mm_cmpeq_epi8(_mm_load_si128(reinterpret_cast<const __m128i*>(this)),
+                                     _mm_set1_epi8(static_cast<char>(tag)));
+      return static_cast<unsigned>(_mm_movemask_epi8(equal)) & ((1u << kSlots) - 1);
+#else
+      unsigned hits = 0;
+      for (unsigned i = 0; i < kSlots; ++i) hits |= unsigned{tags[i] == tag} << i;
+      return hits;
+#endif
+    }
+  };
+  struct Table {
+    std::unique_ptr<Bucket[]> buckets;
+    uint32_t size = 0, count = 0;
+
+    uint32_t home(uint64_t key) const { return static_cast<uint32_t>((key & UINT32_MAX) * size >> 32); }
+    uint32_t after(uint32_t at) const { return at + 1 == size ? 0 : at + 1; }
+    [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
+      for (uint32_t at = home(key);; at = after(at)) {
+        Bucket& b = buckets[at];
+        if (unsigned free = b.match(0)) [[likely]] {
+          b.tags[std::countr_zero(free)] = tag_of(key);
+          b.places[std::countr_zero(free)] = place;
+          return;
+        }
+        ++b.passed;
+      }
+    }
+  };
+
+  [[gnu::noinline]] void grow(Table& t, size_t no) {
+    uint32_t size = t.size ? 2 * t.size : 32 + no % 32;
+    auto old = std::exchange(t.buckets, std::make_unique<Bucket[]>(size));
+    for (uint32_t at = 0, end = std::exchange(t.size, size); at < end; ++at) {
+      if (at + 2 < end)
+        for (uint32_t place : old[at + 2].places) lockstep::prefetch(records_ + place);
+      for (uint32_t i = 0; i < kSlots; ++i)
+        if (old[at].tags[i]) t.put(records_[old[at].places[i]].key, old[at].places[i]);
+    }
+  }
+
+  const Record* records_;
+  std::array<Table, size_t{1} << (64 - kShift)> tables_;
+};
+
+}  // namespace lockstep

@@ -1,0 +1,1 @@
+"""How finished orders, used ids and old trades leave the engine."""

@@ -1,0 +1,148 @@
+"""The compact records of retired client order ids: one queue per member, oldest first.
+
+Records expire in runs of one second of log time. That only marks the run; `collect` frees a few
+records per entry, which changes nothing that can be observed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from itertools import islice, takewhile
+from typing import Final
+
+import msgspec
+from sortedcontainers import SortedDict
+
+from exchange.engine.retirement_views import RetiredId
+
+RUN_MAX: Final = 1024
+
+_MASK: Final = (1 << 64) - 1
+_WORD: Final = 8
+_HALF: Final = 4
+
+
+def id_key(member_id: int, cl_ord_id: str) -> int:
+    """The 64-bit hash of a member's id. It is part of the snapshot format."""
+    text = cl_ord_id.encode()
+    size = len(text)
+    key = (member_id << 8 | size) * 0x9E3779B97F4A7C15 & _MASK
+    for at in range(0, size - _WORD, _WORD):
+        key = _fold(key, text[at : at + _WORD], 0xC2B2AE3D27D4EB4F)
+    if size >= _WORD:
+        tail = text[-_WORD:]
+    elif size >= _HALF:
+        tail = text[:_HALF] + text[-_HALF:]
+    else:
+        tail = text[:1] + text[size // 2 :][:1] + text[-1:]
+    return _fold(key, tail, 0x165667B19E3779F9)
+
+
+def _fold(key: int, word: bytes, factor: int) -> int:
+    product = (key ^ int.from_bytes(word, "little")) * factor
+    return product & _MASK ^ product >> 64
+
+
+class Run(msgspec.Struct, eq=False):
+    """Ids of one member that were last active in the same second.
+
+    `is_released`: its aged ids, which an earlier trading day left behind, are free again.
+    """
+
+    member_id: int
+    second: int
+    is_released: bool = False
+    is_expired: bool = False
+    records: list[RetiredId] = []
+
+
+_Place = tuple[Run, RetiredId]
+
+
+def _visible(place: _Place | None, member_id: int) -> RetiredId | None:
+    if place is None:
+        return None
+    run, record = place
+    is_gone = run.is_expired or (run.is_released and record.is_aged)
+    return None if is_gone or run.member_id != member_id else record
+
+
+class RetiredIds:
+    """Records by id and, for the last id of each order, by order id."""
+
+    def __init__(self) -> None:
+        self.runs: dict[int, deque[Run]] = {}
+        self.counts: Counter[int] = Counter()
+        self._by_key: dict[int, _Place] = {}
+        self._by_order: SortedDict[int, _Place] = SortedDict()
+        self._expired: list[Run] = []
+
+    def find(self, member_id: int, cl_ord_id: str) -> RetiredId | None:
+        """The record of an id."""
+        if not self.counts[member_id]:
+            return None
+        return _visible(self._by_key.get(member_id << 64 | id_key(member_id, cl_ord_id)), member_id)
+
+    def order(self, member_id: int, order_id: int) -> RetiredId | None:
+        """The record of the last id of a member's order."""
+        return _visible(self._by_order.get(order_id), member_id)
+
+    def orders(self, member_id: int, instrument_id: int, after: int, limit: int) -> list[RetiredId]:
+        """Records of orders by order id; 0 = any member or instrument."""
+        places = (self._by_order[order_id] for order_id in self._by_order.irange(after + 1))
+        records = (_visible(place, member_id or place[0].member_id) for place in places)
+        wanted = (one for one in records if one and instrument_id in {0, one.instrument_id})
+        return list(islice(wanted, max(limit, 0)))
+
+    def add(
+        self, member_id: int, second: int, record: RetiredId, *, released: bool = False
+    ) -> None:
+        """Append a record to the member's queue."""
+        runs = self.runs.setdefault(member_id, deque())
+        is_same = runs and (runs[-1].second, runs[-1].is_released) == (second, released)
+        if not is_same or len(runs[-1].records) == RUN_MAX:
+            runs.append(Run(member_id, second, released))
+        runs[-1].records.append(record)
+        self.counts[member_id] += 1
+        self._by_key[member_id << 64 | record.key] = place = runs[-1], record
+        if record.ord_status:
+            self._by_order[record.ref] = place
+
+    def expire(self, before_second: int, keep: int) -> None:
+        """Expire the runs before a second, but leave each member at least `keep` ids."""
+        for member_id, runs in self.runs.items():
+            while runs and runs[0].second < before_second:
+                left = self.counts[member_id] - len(runs[0].records)
+                if left < keep:
+                    break
+                self.counts[member_id] = left
+                runs[0].is_expired = True
+                self._expired.append(runs.popleft())
+
+    def release_aged(self, through_second: int) -> None:
+        """Free the aged ids up to a second for reuse."""
+        for runs in self.runs.values():
+            for run in takewhile(lambda run: run.second <= through_second, runs):
+                run.is_released = True
+
+    def busiest(self, since_second: int) -> tuple[int, int]:
+        """The member with the most ids since a second, and their number; (0, 0) if none has any."""
+        most = (0, 0)
+        for member_id, runs in sorted(self.runs.items()):
+            young = takewhile(lambda run: run.second >= since_second, reversed(runs))
+            count = sum(len(run.records) for run in young)
+            if count > most[1]:
+                most = (member_id, count)
+        return most
+
+    def collect(self, budget: int) -> None:
+        """Free about `budget` expired records."""
+        while self._expired and budget > 0:
+            run = self._expired.pop()
+            budget -= len(run.records)
+            for record in run.records:
+                key = run.member_id << 64 | record.key
+                if key in self._by_key and self._by_key[key][0] is run:
+                    del self._by_key[key]
+                if record.ord_status:
+                    del self._by_order[record.ref]

@@ -1,0 +1,158 @@
+"""Retirement and the id window, on each engine, which is restored from its snapshot as it goes."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.model import event as e
+from exchange.model.command import CancelOrder, CloseSession, EpochStarted, OpenSession
+from exchange.model.enums import OrdStatus, TimeInForce
+from exchange.model.reject import RejectReason
+from exchange.model.retirement import IdWindow, RetiredRetry, SetIdWindow
+from exchange.model.risk_command import BustTrade
+from exchange.model.risk_event import TradeBusted
+from exchange.model.rules_version import ActivateRules, RulesActivated
+from exchange.model.units import NS_PER_S
+from tests.recorder import Recorder, buy, cancel, sell
+
+GTC = {"time_in_force": TimeInForce.GTC}
+
+
+class Venue(Recorder):
+    def window(self, ids=0, recent=0):
+        return self.send(SetIdWindow(IdWindow(ids, 0, recent), self.request_id(), "op"))
+
+    def later(self, seconds):
+        self.engine.restore(self.engine.snapshot())
+        self.wait(seconds * NS_PER_S)
+
+    def end_day(self):
+        self.send(CloseSession(0, self.request_id(), "op"), OpenSession(0, self.request_id(), "op"))
+
+    def churn(self, count=2, member=3):
+        name = self.request_id()
+        orders = [ioc(member, f"{name}-{n}") for n in range(count)]
+        self.send(*orders)
+        return orders
+
+    def is_retry(self, command):
+        return isinstance(self.send(command)[0], e.Repeated | RetiredRetry)
+
+
+def ioc(member, name):
+    return buy(member, name, 10, 900, time_in_force=TimeInForce.IOC)
+
+
+@pytest.fixture(params=BUILT_ENGINES)
+def empty(request):
+    return Venue(build_engine(request.param))
+
+
+@pytest.fixture
+def venue(empty):
+    empty.open_market()
+    return empty
+
+
+def test_a_retired_id_keeps_its_outcome_and_stays_unique(venue):
+    venue.window(recent=1)
+    venue.send(ioc(1, "a"))
+    (rejected,) = venue.send(buy(1, "bad", 0, 1000))
+    venue.churn()
+    venue.later(1)
+    assert venue.engine.order(1) is None
+    (retry,) = venue.send(ioc(1, "a"))
+    assert (retry.outcome, retry.order.order_id) == (e.EventKind.ACCEPTED, 1)
+    assert retry.order.ord_status == OrdStatus.CANCELED
+    (retry,) = venue.send(buy(1, "bad", 0, 1000))
+    assert (retry.reason, retry.order) == (rejected.reason, rejected.order)
+    assert venue.told(buy(1, "a", 20, 1000)) == ["rejected a DUPLICATE_CL_ORD_ID"]
+    assert not venue.is_retry(ioc(2, "a"))
+
+
+def test_a_cancel_of_a_retired_order_is_too_late_for_its_owner_only(venue):
+    venue.window(recent=1)
+    venue.send(ioc(1, "a"))
+    venue.churn()
+    for late in venue.send(cancel(1, "a", "c1"), CancelOrder(1, 1, "c2", "")):
+        assert (late.reason, late.order_id, late.instrument_id) == (RejectReason.TOO_LATE, 1, 1)
+    assert venue.send(CancelOrder(2, 1, "c", ""))[0].reason == RejectReason.UNKNOWN_ORDER
+
+
+def test_only_a_members_own_oldest_ids_expire_and_never_within_the_horizon(venue):
+    venue.window(ids=5, recent=1)
+    (quiet,) = venue.churn(1, member=1)
+    old = venue.churn(20)
+    venue.later(1)
+    young = venue.churn(6)
+    venue.later(299)
+    assert all(map(venue.is_retry, old))
+    venue.later(3600)
+    assert all(map(venue.is_retry, [quiet, *young]))
+    assert not any(map(venue.is_retry, old))
+
+
+def test_the_state_stops_growing_once_the_window_is_full(venue):
+    venue.window(ids=1000, recent=8)
+    sizes = []
+    for no in range(12):
+        venue.send(buy(1, f"rests{no}", 10, 900, **GTC))
+        last = venue.churn(1500)
+        venue.wait(301 * NS_PER_S)
+        sizes.append(len(venue.engine.snapshot()))
+        assert venue.is_retry(last[-1000])
+    assert sizes[-1] - sizes[1] < 4000
+    assert [view.order.order_id for view in venue.engine.orders(1, 0, 0, 99, live=False)] == list(
+        range(1, 12 * 1501, 1501)
+    )
+
+
+@pytest.mark.parametrize("recent", [1, 1000])
+def test_a_day_end_keeps_what_was_active_within_the_horizon(venue, recent):
+    venue.window(recent=recent)
+    morning, filled_late, last_minute = ioc(1, "a"), buy(1, "b", 10, 1000), sell(2, "s", 10, 1000)
+    venue.send(morning, filled_late)
+    venue.later(3600)
+    (within,) = venue.churn(1)
+    venue.later(290)
+    venue.send(last_minute)
+    venue.churn()
+    venue.end_day()
+    venue.later(299)
+    assert all(map(venue.is_retry, (filled_late, within, last_minute)))
+    assert not venue.is_retry(morning)
+    venue.later(2)
+    venue.later(1)
+    assert venue.is_retry(last_minute)
+    assert not any(map(venue.is_retry, (filled_late, within)))
+
+
+def test_only_trades_within_the_horizon_can_be_busted_the_next_day(venue):
+    for name in "ab":
+        venue.send(buy(1, name, 10, 1000), sell(2, name, 10, 1000))
+        venue.later(200)
+    venue.end_day()
+    venue.later(1)
+    assert venue.send(BustTrade(1, "x", "op", "why"))[0].reason == RejectReason.UNKNOWN_TRADE
+    assert isinstance(venue.send(BustTrade(2, "y", "op", "why"))[1], TradeBusted)
+    assert [one.qty for one in venue.engine.positions(0)] == [10, -10]
+
+
+def test_a_nodes_log_keeps_rules_8_until_activation_and_loses_nothing_by_it(empty):
+    venue = empty
+    venue.send(EpochStarted(1, "n1"))
+    venue.open_market()
+    venue.send(buy(1, "b", 10, 1000), sell(2, "s", 10, 1000))
+    assert venue.window(recent=4) == [e.CommandIgnored(91, "unknown command kind 91 version 1")]
+    assert venue.send(ActivateRules(10, "x", "op"))[0].reason == RejectReason.INVALID_FIELD
+    venue.later(1)
+    assert venue.send(ActivateRules(9, "y", "op"))[1] == RulesActivated(9, 8)
+    venue.window(recent=4)
+    venue.churn(10)
+    venue.later(400)
+    assert venue.engine.rules_version == 9
+    assert isinstance(venue.send(BustTrade(1, "z", "op", "why"))[1], TradeBusted)
+    venue.end_day()
+    usage = venue.engine.usage()
+    assert (usage.orders, usage.full_ids, usage.retired_ids, usage.trades) == (0, 0, 0, 0)
