@@ -1,0 +1,1 @@
+"""The web service: REST, WebSocket, the Binance spot dialect and the console."""

@@ -1,0 +1,51 @@
+"""Assemble and run the web application."""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+
+from aiohttp import web
+
+from exchange.services.runtime import Context
+from exchange.services.web import channels, routes
+from exchange.services.web.binance import server as binance
+from exchange.services.web.config import Config
+from exchange.services.web.decoding import BODY_BYTES_MAX
+from exchange.services.web.gateway import GATEWAY, Gateway
+from exchange.services.web.http import console_files, guard, openapi, routing
+from exchange.services.web.http.listener import listening
+from exchange.services.web.streaming import protocol
+
+USUAL_PORT = 8080
+
+
+def application(gateway: Gateway) -> web.Application:
+    """All routes, channels and console files."""
+    declared = [
+        importlib.import_module(f"{package.__name__}.{module.name}")
+        for package in (routes, channels)
+        for module in pkgutil.iter_modules(package.__path__)
+    ]
+    app = web.Application(client_max_size=BODY_BYTES_MAX, middlewares=[guard.guard])
+    app[GATEWAY] = gateway
+    for part in (routing, openapi, protocol, binance, console_files, *declared):
+        if hasattr(part, "install"):
+            part.install(app)
+    return app
+
+
+async def serve(ctx: Context[Config]) -> None:
+    """Listen, publish the address and serve until canceled."""
+    sock, tls = ctx.listen(ctx.config.listen, usual_port=USUAL_PORT), ctx.tls()
+    url = f"{'https' if tls else 'http'}://{ctx.address_of(sock)}"
+    gateway = Gateway(ctx, url)
+    async with listening(application(gateway), sock, tls, ctx.config):
+        ctx.publish("http", url)
+        token = gateway.local_token
+        ctx.announce(f"console: {url}/#token={token}" if token else f"console: {url}/")
+        ctx.ready()
+        try:
+            await ctx.forever()
+        finally:
+            gateway.hub.disconnect_all()

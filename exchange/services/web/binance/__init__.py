@@ -1,0 +1,1 @@
+"""The Binance spot dialect, for trading programs that already speak it."""

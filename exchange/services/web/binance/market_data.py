@@ -1,0 +1,311 @@
+"""Public endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Annotated
+
+import msgspec
+
+from exchange.api.v1 import common_pb2
+from exchange.api.v1.market_data_service_pb2 import ListTradesRequest
+from exchange.api.v1.market_data_service_pb2_grpc import MarketDataServiceStub
+from exchange.api.v1.market_product_service_pb2 import MarketStatistics
+from exchange.model.enums import InstrumentStatus, Phase
+from exchange.model.units import NS_PER_MS, PRICE_MAX
+from exchange.services.web.binance import shapes
+from exchange.services.web.binance.endpoints import Json, Millis, endpoint, now_ms
+from exchange.services.web.binance.streams import DEPTH, topic_name
+from exchange.services.web.decoding import Limit, Name, Params
+from exchange.services.web.gateway import Call
+from exchange.services.web.market.public_views import levels_view
+from exchange.services.web.market.units import Market, decimal_text
+from exchange.services.web.problems import invalid
+
+TRADES_SCANNED_MAX = 20_000
+PRECISION_MIN = 8
+STATUSES: dict[int, str] = {
+    Phase.CONTINUOUS: "TRADING",
+    Phase.HALTED: "HALT",
+    Phase.CLOSED: "BREAK",
+    Phase.POST_CLOSE: "BREAK",
+}
+
+
+class Symbols(Params, frozen=True, forbid_unknown_fields=False):
+    """One symbol, a JSON array of them, or all."""
+
+    symbol: Name = ""
+    symbols: str | list[str] = ""
+
+    async def markets(self, call: Call) -> list[Market]:
+        """The instruments that are meant."""
+        names = self.symbol or self.symbols
+        if not names:
+            return await call.markets.all()
+        if isinstance(names, str):
+            names = [name.strip('[]" ') for name in names.split(",")]
+        return [await call.markets.get(name) for name in dict.fromkeys(names)]
+
+
+class Depth(Params, frozen=True):
+    """Levels per side; at most DEPTH are returned."""
+
+    symbol: Name
+    limit: Annotated[int, msgspec.Meta(ge=1, le=5000)] = 100
+
+
+class Period(Params, frozen=True, kw_only=True):
+    """The first rows from a start, or else the newest."""
+
+    symbol: Name
+    start_time: Millis | None = None
+    end_time: Millis | None = None
+    limit: Limit = 500
+
+    def holds(self, time_ms: int) -> bool:
+        """Whether a time is inside the period."""
+        return (self.start_time or 0) <= time_ms and (
+            self.end_time is None or time_ms <= self.end_time
+        )
+
+
+class Trades(Period, frozen=True):
+    """Trades by time or id."""
+
+    from_id: Annotated[int, msgspec.Meta(ge=0)] | None = None
+
+    @property
+    def has_start(self) -> bool:
+        """Whether the oldest matches are wanted rather than the newest."""
+        return self.from_id is not None or self.start_time is not None
+
+    def starts_after(self, trade_id: int, time_ms: int) -> bool:
+        """Whether a trade is too old."""
+        return trade_id < (self.from_id or 0) or time_ms < (self.start_time or 0)
+
+    def select(self, newest_first: list[Json]) -> list[Json]:
+        """The rows to return, oldest first."""
+        rows = newest_first[::-1]
+        return rows[: self.limit] if self.has_start else rows[-self.limit :]
+
+
+class Klines(Period, frozen=True):
+    """Candles."""
+
+    interval: Name
+
+
+@endpoint("GET ping", "ping")
+async def ping(_: Call) -> Json:
+    """Test the connection."""
+    return {}
+
+
+@endpoint("GET time", "time")
+async def server_time(_: Call) -> Json:
+    """The clock that signed requests are checked against."""
+    return {"serverTime": now_ms()}
+
+
+@endpoint("GET /sapi/v1/system/status")
+async def system_status(call: Call) -> Json:
+    """Whether orders are taken."""
+    is_live = await call.gateway.monitor.is_live()
+    return {"status": int(not is_live), "msg": "normal" if is_live else "system_maintenance"}
+
+
+@endpoint("GET /sapi/v1/capital/config/getall")
+@endpoint("GET /sapi/v1/margin/allPairs")
+@endpoint("GET /sapi/v1/margin/isolated/allPairs")
+async def no_wallets_or_margin_pairs(_: Call) -> list[Json]:
+    """Clients ask for these while loading markets; the dialect offers none."""
+    return []
+
+
+@endpoint("GET /fapi/v1/exchangeInfo")
+@endpoint("GET /dapi/v1/exchangeInfo")
+async def no_futures(_: Call) -> Json:
+    """Clients ask for these while loading markets; the dialect is spot only."""
+    return {"timezone": "UTC", "serverTime": now_ms(), "symbols": []}
+
+
+@endpoint("GET exchangeInfo", "exchangeInfo")
+async def exchange_info(call: Call, params: Symbols) -> Json:
+    """Instruments and their filters. Those with a contract multiplier are not spot."""
+    rate = {
+        "rateLimitType": "RAW_REQUESTS",
+        "interval": "SECOND",
+        "intervalNum": 1,
+        "limit": call.ctx.config.read_rate,
+    }
+    symbols = [
+        _symbol(market, call.ctx.directory.phase(market.instrument.instrument_id))
+        for market in await params.markets(call)
+        if market.instrument.status == InstrumentStatus.ACTIVE
+        and market.instrument.contract_multiplier == 1
+    ]
+    return {
+        "timezone": "UTC",
+        "serverTime": now_ms(),
+        "rateLimits": [rate],
+        "exchangeFilters": [],
+        "symbols": symbols,
+    }
+
+
+def _symbol(market: Market, phase: int) -> Json:
+    row = market.instrument
+    tick = market.step(row.tick_size)
+    sizes = {
+        "minQty": market.quantity(max(row.min_order_qty, row.lot_size)),
+        "maxQty": market.quantity(row.max_order_qty),
+        "stepSize": market.quantity(row.lot_size),
+    }
+    notional = {
+        "minNotional": market.min_notional,
+        "maxNotional": decimal_text(
+            row.max_order_notional or PRICE_MAX * 10**row.qty_decimals,
+            row.price_decimals + row.qty_decimals,
+        ),
+        "applyMinToMarket": True,
+        "applyMaxToMarket": True,
+    }
+    quote_precisions = ("quotePrecision", "quoteAssetPrecision", "quoteCommissionPrecision")
+    return {
+        "symbol": row.symbol,
+        "status": STATUSES.get(phase, "AUCTION_MATCH"),
+        "baseAsset": shapes.base_asset(market),
+        "quoteAsset": row.currency,
+        **dict.fromkeys(("baseAssetPrecision", "baseCommissionPrecision"), row.qty_decimals),
+        **dict.fromkeys(quote_precisions, max(PRECISION_MIN, len(tick.partition(".")[2]))),
+        "orderTypes": list(shapes.ORDER_TYPES),
+        "icebergAllowed": True,
+        "ocoAllowed": False,
+        "quoteOrderQtyMarketAllowed": True,
+        "allowTrailingStop": True,
+        "cancelReplaceAllowed": True,
+        "isSpotTradingAllowed": True,
+        "isMarginTradingAllowed": False,
+        "permissions": ["SPOT"],
+        "permissionSets": [["SPOT"]],
+        "allowedSelfTradePreventionModes": list(shapes.STP_MODES),
+        "filters": [
+            {
+                "filterType": "PRICE_FILTER",
+                "minPrice": tick,
+                "maxPrice": market.price(PRICE_MAX),
+                "tickSize": tick,
+            },
+            {"filterType": "LOT_SIZE", **sizes},
+            {"filterType": "MARKET_LOT_SIZE", **sizes},
+            {"filterType": "NOTIONAL", **notional},
+        ],
+    }
+
+
+@endpoint("GET depth", "depth")
+async def depth(call: Call, params: Depth) -> Json:
+    """The book. While its diff stream runs, this is the state that the next diff applies to."""
+    market, limit = await call.markets.get(params.symbol), min(params.limit, DEPTH)
+    topic = call.gateway.hub.find(topic_name(market, "depth"))
+    if topic and topic.last:
+        if topic.problem:
+            raise topic.problem.with_traceback(None)
+        seq, bids, asks = topic.last.seq, topic.last.snapshot.bids, topic.last.snapshot.asks
+    else:
+        book = await call.ctx.client.order_book(market.symbol, depth=limit)
+        seq, bids, asks = book.seq, levels_view(market, book.bids), levels_view(market, book.asks)
+    return {"lastUpdateId": seq, "bids": bids[:limit], "asks": asks[:limit]}
+
+
+@endpoint("GET aggTrades", "trades.aggregate")
+async def aggregate_trades(call: Call, params: Trades) -> list[Json]:
+    """Trades that stand, found by paging back from the newest."""
+    market = await call.markets.get(params.symbol)
+    is_search = params.has_start or params.end_time is not None
+    request = ListTradesRequest(symbol=market.symbol, page_size=1000 if is_search else params.limit)
+    found: list[Json] = []
+    for _ in range(TRADES_SCANNED_MAX // request.page_size):
+        page = await call.ctx.reader.api(MarketDataServiceStub).ListTrades(request)
+        for row in page.trades:
+            time_ms = row.transact_time.ToMilliseconds()
+            if params.starts_after(row.trade_id, time_ms):
+                return params.select(found)
+            if params.holds(time_ms) and row.exec_type != common_pb2.EXEC_TYPE_TRADE_CANCEL:
+                found.append(shapes.trade_fields(market, row))
+        if not page.next_page_token or (len(found) >= params.limit and not params.has_start):
+            return params.select(found)
+        request.page_token = page.next_page_token
+    raise invalid(
+        "startTime",
+        f"only the newest {TRADES_SCANNED_MAX} trades are searched; use `exctl history`",
+    )
+
+
+@endpoint("GET trades", "trades.recent")
+@endpoint("GET historicalTrades", "trades.historical")
+async def trades(call: Call, params: Trades) -> list[Json]:
+    """The same trades under their long field names."""
+    names = {
+        "id": "a",
+        "price": "p",
+        "qty": "q",
+        "quoteQty": "Y",
+        "time": "T",
+        "isBuyerMaker": "m",
+        "isBestMatch": "M",
+    }
+    return [
+        {name: row[letter] for name, letter in names.items()}
+        for row in await aggregate_trades(call, params)
+    ]
+
+
+@endpoint("GET klines", "klines")
+async def klines(call: Call, params: Klines) -> list[list[object]]:
+    """Candles that open within the period."""
+    market, length = await call.markets.get(params.symbol), shapes.interval_ms(params.interval)
+    start = (
+        0
+        if params.start_time is None
+        else -(-params.start_time // length) * length * NS_PER_MS or 1
+    )
+    end = 0 if params.end_time is None else (params.end_time + 1) * NS_PER_MS
+    if 0 < end <= start:
+        return []
+    rows = await call.ctx.reader.candles(
+        market.symbol, params.interval, start_ns=start, end_ns=end, limit=params.limit
+    )
+    return [shapes.kline_row(market, row, length) for row in rows]
+
+
+async def _tickers(
+    call: Call, params: Symbols, shape: Callable[[Market, MarketStatistics], Json]
+) -> object:
+    named = await params.markets(call) if params.symbol or params.symbols else []
+    rows = await call.ctx.reader.statistics(*(market.symbol for market in named))
+    shaped = [shape(await call.markets.get(row.symbol), row) for row in rows]
+    return shaped[0] if params.symbol else shaped
+
+
+@endpoint("GET ticker/24hr", "ticker.24hr")
+async def day_ticker(call: Call, params: Symbols) -> object:
+    """Statistics over 24 hours."""
+    return await _tickers(call, params, shapes.ticker_fields)
+
+
+@endpoint("GET ticker/bookTicker", "ticker.book")
+async def book_ticker(call: Call, params: Symbols) -> object:
+    """The best bid and offer."""
+    return await _tickers(call, params, lambda market, row: shapes.quote_fields(market, row.quote))
+
+
+@endpoint("GET ticker/price", "ticker.price")
+async def price_ticker(call: Call, params: Symbols) -> object:
+    """The last price."""
+
+    def shape(market: Market, row: MarketStatistics) -> Json:
+        return {"symbol": market.symbol, "price": market.price_if(row.quote.last_price) or "0"}
+
+    return await _tickers(call, params, shape)

@@ -1,0 +1,82 @@
+"""A member's private channels."""
+
+from __future__ import annotations
+
+import asyncio
+
+from exchange.client.messages import ExecutionReport
+from exchange.model.enums import ExecType
+from exchange.model.reject import RejectReason
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Id, Name, Params, View
+from exchange.services.web.gateway import Call
+from exchange.services.web.market import account_views as views
+from exchange.services.web.streaming.protocol import Updates, channel
+from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.upstream import batches
+
+REVALUE_S = 0.5
+
+
+class Owner(Params, frozen=True):
+    """Whose data; by default all accounts of the caller."""
+
+    account: Name = ""
+    member: Name = ""
+
+
+class ExecutionParams(Owner, frozen=True):
+    """Where to resume."""
+
+    from_seq: Id | None = None
+
+
+class Execution(View):
+    """What happened to an order. A rejection has a code and detail instead of the order."""
+
+    seq: str
+    exec_type: str
+    client_order_id: str
+    order: views.Order | None = None
+    fill: views.Fill | None = None
+    code: str | None = None
+    detail: str = ""
+
+
+@channel("executions", Permission.ACCOUNT_READ, conflate=False)
+async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updates:
+    """Every execution report, once and in order."""
+    member, account = call.member(params.member), call.account(params.account)
+    if account:
+        await topic.client.positions(member=member, account=account)  # refuses an unknown account
+    start = topic.next_seq or params.from_seq or 0
+    async with topic.client.executions(start, member=member) as stream:
+        async for rows in batches(stream):
+            data = [await _execution(call, report) for report in views.new_reports(rows, account)]
+            if data or not rows:
+                yield Update(data, stream.next_seq - 1, [])
+
+
+async def _execution(call: Call, report: ExecutionReport) -> Execution:
+    kind = ExecType(report.exec_type).name
+    execution = Execution(str(report.exec_id), kind, report.cl_ord_id, detail=report.text)
+    if report.reject_reason:
+        execution.code = RejectReason(report.reject_reason).name
+    else:
+        market = await call.markets.get(report.symbol)
+        execution.order = views.order_view(market, report)
+        execution.fill = views.fill_view(market, report) if report.trade_id else None
+    return execution
+
+
+@channel("portfolio", Permission.ACCOUNT_READ)
+async def portfolio(call: Call, params: Owner, topic: Topic) -> Updates:
+    """Balances, positions and P&L. They are polled, because any price change moves them."""
+    member, account = call.member(params.member), call.account(params.account)
+    before = None
+    while True:
+        rows = await topic.client.portfolios(member, account)
+        if rows != before:
+            yield Update([await views.portfolio_view(call.markets, row) for row in rows])
+        before = rows
+        await asyncio.sleep(REVALUE_S)

@@ -1,0 +1,132 @@
+"""Public channels."""
+
+from __future__ import annotations
+
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Id, Name, Params
+from exchange.services.web.gateway import Call
+from exchange.services.web.market import public_views as views
+from exchange.services.web.problems import invalid
+from exchange.services.web.streaming.protocol import Updates, channel
+from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.upstream import batches, book_updates, paced
+
+DEPTHS = (10, 50, 200, 1000)
+RECENT_TRADES = 50
+RECENT_CANDLES = 500
+TICKER_S = 0.25
+
+
+class OneSymbol(Params, frozen=True):
+    """An instrument."""
+
+    symbol: Name
+
+
+class AnySymbol(Params, frozen=True):
+    """An instrument, or all of them."""
+
+    symbol: Name = ""
+
+
+class BookParams(OneSymbol, frozen=True):
+    """Levels per side."""
+
+    depth: int = 50
+
+
+class TradeParams(OneSymbol, frozen=True):
+    """Where to resume."""
+
+    from_seq: Id | None = None
+
+
+class CandleParams(OneSymbol, frozen=True):
+    """The length of a candle."""
+
+    interval: Name = "1m"
+
+
+@channel("book", Permission.PUBLIC)
+def book(call: Call, params: BookParams, topic: Topic) -> Updates:
+    """The displayed book, then changed levels."""
+    if params.depth not in DEPTHS:
+        raise invalid("depth", f"{params.depth} is not one of {', '.join(map(str, DEPTHS))}")
+    return book_updates(call.markets, params.symbol, params.depth, topic)
+
+
+@channel("trades", Permission.PUBLIC, conflate=False)
+async def trades(call: Call, params: TradeParams, topic: Topic) -> Updates:
+    """Recent trades, unless resuming, then every trade, bust and correction; oldest first."""
+    symbol = params.symbol
+    recent = topic.last.snapshot if topic.last else []
+    async with topic.client.trades(symbol, topic.next_seq or params.from_seq or 0) as stream:
+        async for rows in batches(stream):
+            market = await call.markets.get(symbol)
+            if not topic.last and not params.from_seq:
+                listed = await topic.client.list_trades(symbol, limit=RECENT_TRADES)
+                recent = [
+                    views.trade_view(market, row)
+                    for row in reversed(listed)
+                    if row.seq < stream.next_seq
+                ]
+            new = [views.trade_view(market, row) for row in rows]
+            recent = (recent + new)[-RECENT_TRADES:]
+            yield Update(new, stream.next_seq - 1, recent)
+
+
+@channel("quotes", Permission.PUBLIC)
+async def quotes(call: Call, params: OneSymbol, topic: Topic) -> Updates:
+    """The best bid and offer."""
+    async with topic.client.watch_quotes(params.symbol) as stream:
+        async for rows in paced(stream):
+            yield Update(views.quote_view(await call.markets.get(params.symbol), rows[-1]))
+
+
+@channel("candles", Permission.PUBLIC)
+async def candles(call: Call, params: CandleParams, topic: Topic) -> Updates:
+    """Recent candles, then the current one. A bust of an earlier one gives a new snapshot."""
+    symbol, interval = params.symbol, params.interval
+    known: dict[int, views.Candle] = {}
+    async with topic.client.watch_candles(symbol, interval) as stream:
+        async for rows in paced(stream):
+            market = await call.markets.get(symbol)
+            changed = {row.start_ns: row for row in rows}
+            reset = (
+                not known or min(changed) < max(known) or not all(row.trade_count for row in rows)
+            )
+            if reset:
+                listed = await topic.client.candles(symbol, interval, limit=RECENT_CANDLES)
+                known, changed = {}, {row.start_ns: row for row in listed}
+            new = {start: views.candle_view(market, changed[start]) for start in sorted(changed)}
+            known = dict(list((known | new).items())[-RECENT_CANDLES:])
+            yield Update(list(new.values()), snapshot=list(known.values()), reset=reset)
+
+
+@channel("tickers", Permission.PUBLIC)
+async def tickers(call: Call, params: AnySymbol, topic: Topic) -> Updates:
+    """Statistics over 24 hours."""
+    known: dict[str, views.Ticker] = {}
+    async with topic.client.watch_statistics(*filter(None, [params.symbol])) as stream:
+        async for rows in paced(stream, TICKER_S):
+            new = {
+                row.symbol: views.ticker_view(await call.markets.get(row.symbol), row)
+                for row in rows
+            }
+            known |= new
+            yield Update(list(new.values()), snapshot=list(known.values()))
+
+
+@channel("status", Permission.PUBLIC)
+async def status(call: Call, params: AnySymbol, topic: Topic) -> Updates:
+    """Phases, auctions and halts."""
+    known: dict[str, views.Status] = {}
+    async with topic.client.watch_trading_status(*filter(None, [params.symbol])) as stream:
+        async for messages in paced(stream):
+            rows = (row for message in messages for row in message.statuses)
+            new = {
+                row.symbol: views.status_view(await call.markets.get(row.symbol), row)
+                for row in rows
+            }
+            known |= new
+            yield Update(list(new.values()), snapshot=list(known.values()))

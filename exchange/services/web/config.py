@@ -1,0 +1,35 @@
+"""Settings of the web service."""
+
+from __future__ import annotations
+
+import msgspec
+
+from exchange.config.node_config import Positive
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The `[web]` table.
+
+    Attributes:
+        listen: HOST:PORT; "" = loopback, on port 8080 or a free one.
+        hosts: names accepted in the Host header, besides localhost and the server's own address.
+        origins: other sites whose pages may call the API, such as "https://app.example.com".
+        console_member: the member that the local sign-in link trades as; "" = the first member.
+        connections: open connections, including WebSockets.
+        address_connections: the same for one address other than loopback.
+        read_rate: reads and WebSocket requests a second, per credential or anonymous address.
+        subscriptions: of one WebSocket.
+        topics: distinct subscriptions of all WebSockets; each is one stream from the cluster.
+        send_buffer_bytes: unsent data at which a slow WebSocket is closed.
+    """
+
+    listen: str = ""
+    hosts: tuple[str, ...] = ()
+    origins: tuple[str, ...] = ()
+    console_member: str = ""
+    connections: Positive = 10_000
+    address_connections: Positive = 256
+    read_rate: Positive = 200
+    subscriptions: Positive = 200
+    topics: Positive = 2000
+    send_buffer_bytes: Positive = 1 << 20

@@ -1,0 +1,10 @@
+// Everything that a page needs, in one import.
+export * from "./components/form.js";
+export * from "./components/overlays.js";
+export * from "./components/panel.js";
+export * from "./components/plot.js";
+export * from "./components/table.js";
+export { api, useApi } from "./lib/api.js";
+export * as format from "./lib/format.js";
+export { after, subscribe, useChannel } from "./lib/stream.js";
+export * from "./lib/ui.js";

@@ -1,0 +1,82 @@
+// REST calls with the signed-in user's token.
+import { store, useEffect, useRef, useState } from "./ui.js";
+
+const TIMEOUT_MS = 20_000;
+const RETRY_MS = 2000;
+const RELOAD_GAP_MS = 200;
+
+/** The bearer token. It lives in this tab's session storage, so no other site can ride on it. */
+export const token = store(sessionStorage.getItem("token") ?? "");
+
+export function setToken(value) {
+  sessionStorage.setItem("token", value);
+  token.set(value);
+}
+
+export class ApiError extends Error {
+  constructor({ detail, code, status }) {
+    super(detail);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+/** Call a path under /api/v1. Throws ApiError; code OUTCOME_UNKNOWN means it may have succeeded. */
+export async function api(method, path, body) {
+  let response, answer;
+  try {
+    response = await fetch(`/api/v1${path}`, {
+      method,
+      headers: { Authorization: `Bearer ${token.get()}`, "Content-Type": "application/json" },
+      body: body && JSON.stringify(body),
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    answer = await response.json();
+  } catch {
+    throw new ApiError(
+      method === "GET"
+        ? { code: "UNREACHABLE", detail: "The exchange cannot be reached. Retrying." }
+        : { code: "OUTCOME_UNKNOWN", detail: "No answer arrived; the request may have succeeded." },
+    );
+  }
+  if (!response.ok) throw new ApiError(answer);
+  return answer;
+}
+
+/**
+ * Load `path` (nothing if it is null), and again every `every` milliseconds.
+ * Returns `{data, error, reload}`. The last data stays through an error, and outages are retried.
+ */
+export function useApi(path, { every } = {}) {
+  const [state, setState] = useState({});
+  const reload = useRef(() => {});
+  useEffect(() => {
+    if (!path) return;
+    let active = true;
+    let busy = false;
+    let outdated = false;
+    let timer;
+    async function load() {
+      outdated = busy;
+      if (busy || !active) return;
+      busy = true;
+      clearTimeout(timer);
+      let delay = every;
+      try {
+        const data = await api("GET", path);
+        if (active) setState({ path, data });
+      } catch (error) {
+        if (active) setState((old) => ({ ...(old.path === path && old), path, error }));
+        if (!error.status || error.status >= 429) delay ??= RETRY_MS;
+      }
+      await new Promise((resolve) => setTimeout(resolve, RELOAD_GAP_MS));
+      busy = false;
+      if (outdated) load();
+      else if (delay) timer = setTimeout(load, delay - RELOAD_GAP_MS);
+    }
+    reload.current = load;
+    load();
+    return () => (active = false);
+  }, [path, every]);
+  return { ...(state.path === path && state), reload: () => reload.current() };
+}

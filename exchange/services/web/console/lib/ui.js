@@ -1,0 +1,48 @@
+// Preact, its hooks and the `html` template tag. Interpolated values are always text, never markup.
+import htm from "../vendor/htm.js";
+import { h } from "../vendor/preact.js";
+import { useEffect, useRef, useState } from "../vendor/preact-hooks.js";
+
+export { render } from "../vendor/preact.js";
+export * from "../vendor/preact-hooks.js";
+export const html = htm.bind(h);
+
+/** A value shared between components. `use()` is a hook that renders again when it changes. */
+export function store(value) {
+  const listeners = new Set();
+  return {
+    get: () => value,
+    set(next) {
+      value = next;
+      listeners.forEach((listener) => listener(next));
+    },
+    use() {
+      const [, listener] = useState(value);
+      useEffect(() => {
+        listeners.add(listener);
+        listener(value);
+        return () => listeners.delete(listener);
+      }, []);
+      return value;
+    },
+  };
+}
+
+/** Single-key shortcuts, `{key: action}`. They pause while the user types or a dialog is open. */
+export function useShortcuts(actions) {
+  const latest = useRef();
+  latest.current = actions;
+  useEffect(() => {
+    function onKey(event) {
+      if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("dialog")) return;
+      if (event.target.matches("input, select, textarea")) {
+        if (event.key === "Escape") event.target.blur();
+      } else if (latest.current[event.key]) {
+        event.preventDefault();
+        latest.current[event.key]();
+      }
+    }
+    document.addEventListener("keydown", onKey);
+    return () => document.removeEventListener("keydown", onKey);
+  }, []);
+}

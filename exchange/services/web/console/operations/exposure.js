@@ -1,0 +1,45 @@
+import { Badge, format, html, Panel, Table, useApi } from "../kit.js";
+import { engageKillSwitch } from "./controls.js";
+
+const money = (title, field) => ({
+  title,
+  numeric: true,
+  value: (row) => format.money(row[field], row.currency),
+});
+const marginCall = ({ marginCallDeadline: due }) =>
+  due && html`<${Badge} tone="down">Due ${format.time(due)}<//>`;
+
+const COLUMNS = [
+  { title: "Member", value: "member" },
+  { title: "Account", value: "account" },
+  { title: "Asset", value: "currency" },
+  money("Balance", "cash"),
+  money("Reserved", "reserved"),
+  money("Gross exposure", "grossValue"),
+  money("Equity", "equity"),
+  { ...money("Unrealised P&L", "unrealisedPnl"), tone: (row) => format.tone(row.unrealisedPnl) },
+  money("Maintenance margin", "maintenanceMargin"),
+  { title: "Margin call", value: marginCall },
+  {
+    title: "Action",
+    numeric: true,
+    value: ({ member }) =>
+      html`<button onClick=${() => engageKillSwitch({ member })}>Kill…</button>`,
+  },
+];
+
+export function Exposure() {
+  const { data, error } = useApi("/operations/exposure", { every: 5000 });
+  const rows = data?.exposures.map(({ balance, ...owner }) => ({ ...owner, ...balance }));
+  const calls =
+    data &&
+    html`<${Badge} tone=${data.marginCalls ? "down" : ""}>Margin calls: ${data.marginCalls}<//>`;
+  return html`<${Panel} title="Member exposure" wide actions=${calls} error=${error}>
+    <${Table}
+      label="Exposure by account"
+      columns=${COLUMNS}
+      rows=${rows}
+      empty="No account holds cash or positions yet."
+    />
+  <//>`;
+}

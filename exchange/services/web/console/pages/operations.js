@@ -1,0 +1,59 @@
+import { Badge, format, html, Panel, Plot, Table, useApi } from "../kit.js";
+import { ClusterDiagram } from "../operations/cluster.js";
+import { Halts, KillSwitches } from "../operations/controls.js";
+import { Exposure } from "../operations/exposure.js";
+
+const ALARMS = [
+  { title: "Source", value: "source" },
+  { title: "Alarm", value: "text", tone: () => "warn wrap" },
+];
+const health = ({ healthy, state }) =>
+  html`<${Badge} tone=${healthy ? "up" : "down"}>${format.words(state)}<//>`;
+const SERVICES = [
+  { title: "Service", value: "name" },
+  { title: "Health", value: health },
+  { title: "Lag (events)", numeric: true, value: (row) => format.number(row.lagEvents) },
+];
+
+function Page() {
+  const { data, error } = useApi("/operations/cluster", { every: 1000 });
+  function series(name, field) {
+    const samples = data?.samples.filter((sample) => sample[field] !== null) ?? [];
+    return { name, points: samples.map((sample) => [sample.timeMs, sample[field]]) };
+  }
+  const throughput = [
+    series("Events", "eventsPerSecond"),
+    series("Log entries", "entriesPerSecond"),
+  ];
+  const latency = [
+    series("Primary round trip", "roundTripMs"),
+    series("Web orders p50", "orderP50Ms"),
+    series("Web orders p99", "orderP99Ms"),
+  ];
+  return html`<div class="page">
+    <${Panel} title="Cluster" name="tall" error=${error}
+      ><${ClusterDiagram} nodes=${data?.nodes}
+    /><//>
+    <${Panel} title="Throughput per second"
+      ><${Plot} label="Throughput over time" series=${throughput}
+    /><//>
+    <${Panel} title="Latency in milliseconds"
+      ><${Plot} label="Latency over time" series=${latency}
+    /><//>
+    <${Panel} title="Alarms"
+      ><${Table} label="Active alarms" columns=${ALARMS} rows=${data?.alarms} empty="No alarms."
+    /><//>
+    <${Panel} title="Services"
+      ><${Table}
+        label="Service health"
+        columns=${SERVICES}
+        rows=${data?.services}
+        empty="No service has registered."
+    /><//>
+    <${Halts} />
+    <${KillSwitches} />
+    <${Exposure} />
+  </div>`;
+}
+
+export default { title: "Operations", order: 20, permission: "VENUE_READ", Page };

@@ -1,0 +1,40 @@
+// A local order book, rebuilt from the `book` channel and verified on every message.
+import { reconnect, useChannel } from "../lib/stream.js";
+
+const CHECKSUM_LEVELS = 10;
+
+function crc32(text) {
+  let crc = ~0;
+  for (const character of text) {
+    crc ^= character.charCodeAt(0);
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
+  }
+  return ~crc >>> 0;
+}
+
+function merge(levels, changes, direction) {
+  const merged = [...new Map([...levels, ...changes])].filter(([, size]) => size !== "0");
+  return merged.sort(([a], [b]) => direction * (a - b || a.localeCompare(b)));
+}
+
+function apply(book, { type, seq, prevSeq, data }) {
+  const before = type === "snapshot" ? { bids: [], asks: [] } : book;
+  const bids = merge(before.bids, data.bids, -1);
+  const asks = merge(before.asks, data.asks, 1);
+  const text = [bids, asks]
+    .map((side) => side.slice(0, CHECKSUM_LEVELS).flat().join(":"))
+    .join("|");
+  if (prevSeq === before.seq && crc32(text) === data.checksum) return { seq, bids, asks };
+  console.error(`The book failed verification at sequence ${seq}; requesting a snapshot.`);
+  reconnect();
+  return book;
+}
+
+/** `{bids, asks}` as `[price, quantity]` pairs, best first; undefined until the snapshot. */
+export const useBook = (symbol) => useChannel({ channel: "book", symbol, depth: 50 }, apply);
+
+/** Levels as `{price, size, total}` with a running total. */
+export function cumulative(levels = []) {
+  let total = 0;
+  return levels.map(([price, size]) => ({ price, size, total: (total += Number(size)) }));
+}

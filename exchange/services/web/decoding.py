@@ -1,0 +1,128 @@
+"""Read request data within limits, with errors that name the field and the value."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterable
+from decimal import Decimal
+from enum import IntEnum
+from typing import Annotated, Any, TypeVar
+from urllib.parse import parse_qsl
+
+import msgspec
+from aiohttp import web
+
+from exchange.services.web.problems import Problem, invalid
+
+BODY_BYTES_MAX = 64 << 10
+BODY_S = 10.0
+NESTING_MAX = 16
+NUMBER_PATTERN = r"^\s*[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?\s*$"
+
+Amount = Annotated[
+    Decimal,
+    msgspec.Meta(
+        description="An exact decimal in displayed units",
+        extra_json_schema={"type": ["string", "number"], "pattern": NUMBER_PATTERN},
+    ),
+]
+Name = Annotated[str, msgspec.Meta(max_length=64)]
+Id = Annotated[int, msgspec.Meta(ge=1, le=(1 << 63) - 1)]
+Limit = Annotated[int, msgspec.Meta(ge=1, le=1000)]
+ClientId = Annotated[str, msgspec.Meta(pattern="^[ -~]{0,36}$", description="Idempotency key")]
+Shape = TypeVar("Shape", bound=msgspec.Struct)
+
+_JSON = msgspec.json.Decoder(float_hook=Decimal)
+
+
+class Params(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+    """The parameters of a route or channel."""
+
+
+class View(msgspec.Struct, rename="camel", omit_defaults=True):
+    """Data sent to clients. Fields left at their default are omitted."""
+
+
+def one_of(kind: type[IntEnum]) -> msgspec.Meta:
+    """Document a string as a name of `kind`; `choose` checks it."""
+    return msgspec.Meta(extra_json_schema={"enum": list(kind.__members__)})
+
+
+def choose(kind: type[IntEnum], name: str | None, field: str) -> Any:
+    """The API number of an enum's name, in any case; 0 for None."""
+    if name is None:
+        return 0
+    try:
+        return kind[name.strip().upper().replace("-", "_").replace(" ", "_")].value
+    except KeyError:
+        raise invalid(field, f"{name[:40]!r} is not one of {', '.join(kind.__members__)}") from None
+
+
+async def read_body(request: web.Request) -> bytes:
+    """The whole body, within the size and time limits."""
+    try:
+        if request.content.is_eof():
+            return await request.read()
+        async with asyncio.timeout(BODY_S):
+            return await request.read()
+    except web.HTTPRequestEntityTooLarge:
+        raise Problem(413, "BODY_TOO_LARGE", f"the body exceeds {BODY_BYTES_MAX} bytes") from None
+    except TimeoutError:
+        raise Problem(408, "BODY_TIMEOUT", f"the body did not arrive in {BODY_S:g} s") from None
+    except (web.RequestPayloadError, ConnectionError) as error:
+        raise Problem(400, "MALFORMED_MESSAGE", f"the body is incomplete: {error}") from None
+
+
+def json_object(data: bytes | str) -> dict[str, Any]:
+    """A JSON object whose fractional numbers are exact Decimals."""
+    if isinstance(data, bytes):
+        data = data.removeprefix(b"\xef\xbb\xbf")
+    try:
+        document = _JSON.decode(data)
+    except RecursionError:
+        raise _too_deep() from None
+    except (msgspec.DecodeError, ValueError, ArithmeticError) as error:
+        raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object: {error}") from None
+    if not isinstance(document, dict):
+        raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object, not {document!r:.40}")
+    _check_nesting(document.values(), NESTING_MAX)
+    return document
+
+
+def _check_nesting(values: Iterable[object], levels: int) -> None:
+    if not levels:
+        raise _too_deep()
+    for value in values:
+        if isinstance(value, (dict, list)):
+            _check_nesting(value.values() if isinstance(value, dict) else value, levels - 1)
+
+
+def _too_deep() -> Problem:
+    return Problem(400, "NESTED_TOO_DEEP", f"JSON may be nested {NESTING_MAX} levels deep")
+
+
+def form_fields(text: str) -> dict[str, Any]:
+    """The fields of a query string or form, each of which may appear once."""
+    fields: dict[str, Any] = {}
+    for name, value in parse_qsl(text.encode(errors="replace").decode(), keep_blank_values=True):
+        if name in fields:
+            raise invalid(name[:40], "is given twice; send it once")
+        fields[name] = value
+    return fields
+
+
+def convert(fields: dict[str, Any], shape: type[Shape], *, strict: bool = False) -> Shape:
+    """Validate fields against a struct. Unless `strict`, numbers and booleans may be strings."""
+    try:
+        return msgspec.convert(fields, shape, strict=strict)
+    except msgspec.ValidationError as error:
+        message = str(error)
+    if found := re.fullmatch(r"Object missing required field `(\w+)`", message):
+        raise invalid(found[1], "is required")
+    if found := re.fullmatch(r"Object contains unknown field `([^`]*)`", message):
+        known = ", ".join(shape.__struct_encode_fields__) or "none"
+        raise invalid(found[1][:40], f"unknown field; the fields are {known}")
+    if found := re.fullmatch(r"(.*) - at `\$\.(\w+)`", message):
+        raise invalid(found[2], f"{fields.get(found[2])!r:.60} is not valid. {found[1]}")
+    raise Problem(400, "INVALID_FIELD", message)

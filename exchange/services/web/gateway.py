@@ -1,0 +1,138 @@
+"""State shared by all requests, and one caller's view of it."""
+
+from __future__ import annotations
+
+import secrets
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from aiohttp import web
+
+from exchange.client import AsyncClient
+from exchange.errors import ClientFault
+from exchange.services.runtime import Context, Permission, Principal, allows, require
+from exchange.services.web.binance.listen_keys import ListenKeys
+from exchange.services.web.config import Config
+from exchange.services.web.market.monitor import Monitor
+from exchange.services.web.market.order_entry import OrderEntry
+from exchange.services.web.market.units import Markets
+from exchange.services.web.problems import Problem
+from exchange.services.web.rate_limit import RateLimit
+from exchange.services.web.streaming.hub import Hub
+
+
+class Gateway:
+    """The running web service.
+
+    Attributes:
+        local_token: the secret of the sign-in link. It exists only while the cluster itself trusts
+            every local caller, so it grants nothing that a local process lacks.
+    """
+
+    def __init__(self, ctx: Context[Config], url: str) -> None:
+        self.ctx = ctx
+        self.hosts = {"localhost", urlsplit(url).hostname}
+        self.hosts |= {urlsplit(f"//{host}").hostname for host in ctx.config.hosts}
+        self.origins = {origin.lower().rstrip("/") for origin in ctx.config.origins}
+        self.markets = Markets(ctx)
+        self.monitor = Monitor(ctx)
+        self.orders = OrderEntry(ctx, self.monitor.order_seconds.append)
+        self.hub = Hub(ctx, self.monitor)
+        self.listen_keys = ListenKeys(self.hub)
+        self.reads = RateLimit(ctx.config.read_rate)
+        self.local_token = _stored_token(ctx.data_dir / "console-token") if ctx.auth.is_open else ""
+
+    async def sign_in(self, token: str, address: str) -> Call:
+        """The caller that a bearer token proves; "" is the anonymous caller."""
+        ctx = self.ctx
+        if not token:
+            return Call(self, Principal(), address)
+        token = token.encode("ascii", "replace").decode()
+        if ctx.auth.is_open and secrets.compare_digest(token, self.local_token):
+            first = ctx.directory.member(1)
+            member = ctx.config.console_member or (first.name if first else "")
+            return Call(self, Principal(member=member, operator="local"), address)
+        try:
+            return Call(self, await ctx.auth.bearer(token, address), address)
+        except ClientFault:
+            self.reads.take(address)
+            raise
+
+    async def caller(self, request: web.Request) -> Call:
+        """The caller named by a request's Authorization header."""
+        scheme, _, token = request.headers.get("Authorization", "Bearer").partition(" ")
+        if scheme.lower() != "bearer":
+            raise Problem(401, "INVALID_TOKEN", "use `Authorization: Bearer KEY:SECRET`")
+        return await self.sign_in(token.strip(), request.remote or "")
+
+
+GATEWAY = web.AppKey("gateway", Gateway)
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """Who is calling; every route and channel receives one."""
+
+    gateway: Gateway
+    principal: Principal
+    address: str
+
+    @property
+    def ctx(self) -> Context[Config]:
+        """The service's context. Its clients have the service's rights, not the caller's."""
+        return self.gateway.ctx
+
+    @property
+    def client(self) -> AsyncClient:
+        """A client with the caller's rights and rate limits."""
+        return self.ctx.client_for(self.principal)
+
+    @property
+    def markets(self) -> Markets:
+        """Instruments and their units."""
+        return self.gateway.markets
+
+    @property
+    def identity(self) -> str:
+        """What the caller's limits are counted against."""
+        return self.principal.credential or self.principal.name or self.address
+
+    def admit(self, permission: Permission, *, is_read: bool = True) -> None:
+        """Check the permission and the read rate. The node meters commands itself."""
+        permitted = allows(self.principal, permission)
+        if is_read or not permitted or permission is Permission.PUBLIC:
+            self.gateway.reads.take(self.identity)
+        if permitted:
+            return
+        if self.principal == Principal():
+            raise Problem(
+                401,
+                "NOT_AUTHENTICATED",
+                "send `Authorization: Bearer KEY:SECRET`; `exctl apikey create` makes a key",
+            )
+        self.ctx.audit("refusal", self.principal, action="web request", detail=permission.name)
+        require(self.principal, permission)
+
+    def member(self, named: str = "") -> str:
+        """The member whose data is meant. Only staff may name another than their own."""
+        own = self.principal.member
+        if named not in {"", own} and not allows(self.principal, Permission.VENUE_READ):
+            raise Problem(403, "NOT_YOURS", f"this key cannot read member {named!r}")
+        if not (named or own):
+            raise Problem(403, "MEMBER_REQUIRED", "this key has no member; name one with `member`")
+        return named or own
+
+    def account(self, named: str = "") -> str:
+        """The account that is meant. A caller bound to one account gets no other."""
+        own = self.principal.account
+        if own and named not in {"", own}:
+            raise Problem(403, "NOT_YOURS", f"this key is limited to account {own!r}")
+        return named or own
+
+
+def _stored_token(path: Path) -> str:
+    path.touch(mode=0o600)
+    if not path.read_text("ascii").strip():
+        path.write_text(secrets.token_urlsafe(24), "ascii")
+    return path.read_text("ascii").strip()

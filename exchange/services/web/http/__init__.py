@@ -1,0 +1,1 @@
+"""HTTP machinery: the listener, request guards, routing and the OpenAPI document."""

@@ -1,0 +1,62 @@
+"""Serve a unary gRPC method as a REST route, in the standard protobuf JSON mapping."""
+
+from __future__ import annotations
+
+import importlib
+from types import ModuleType
+from typing import Any
+
+import msgspec
+from google.protobuf import json_format, message_factory
+from google.protobuf.descriptor import FieldDescriptor
+
+from exchange.client import new_id
+from exchange.gateway.access.rpc_rules import permission_of
+from exchange.services.web.gateway import Call
+from exchange.services.web.http.routing import BODY_METHODS, ROUTES, Route
+from exchange.services.web.problems import Problem
+
+
+def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str = "") -> None:
+    """Serve method `rpc` of a generated `_pb2` module, called with the caller's rights.
+
+    `service` names the service that implements it; "" is the node. Values pass unchanged, so a
+    method with prices or quantities in integer units needs a `route` that converts them instead.
+    """
+    services = module.DESCRIPTOR.services_by_name.values()
+    (target,) = (found for each in services for found in each.methods if found.name == rpc)
+    owner = target.containing_service.name
+    permission = permission_of(target)
+    if permission is None:
+        raise LookupError(f"{owner}.{rpc} needs a permission in gateway/access/rpc_rules.py")
+    stub = getattr(importlib.import_module(f"{module.__name__}_grpc"), f"{owner}Stub")
+    request_class = message_factory.GetMessageClass(target.input_type)
+    known = {field.json_name: field for field in target.input_type.fields}
+    key_field = "requestId" if "requestId" in known else ""
+
+    async def answer(call: Call, fields: dict[str, Any]) -> object:
+        if method not in BODY_METHODS:
+            fields = {name: _from_query(known.get(name), text) for name, text in fields.items()}
+        try:
+            request: Any = json_format.ParseDict(msgspec.to_builtins(fields), request_class())
+        except json_format.ParseError as error:
+            raise Problem(400, "INVALID_FIELD", str(error)) from None
+        if key_field and not request.request_id:
+            request.request_id = new_id()
+        api = await call.client.service(service, stub) if service else call.client.api(stub)
+        response = await getattr(api, rpc)(request)
+        document = json_format.MessageToDict(response, always_print_fields_with_no_presence=True)
+        document.pop("header", None)
+        return document
+
+    names = (rpc, f"The gRPC method {owner}.{rpc}.")
+    types = (target.input_type, target.output_type)
+    ROUTES.append(Route(method, path, permission, *names, *types, answer, key_field=key_field))
+
+
+def _from_query(field: FieldDescriptor | None, text: str) -> object:
+    if field is not None and field.is_repeated:
+        return text.split(",") if text else []
+    if field is not None and field.type == field.TYPE_BOOL:
+        return {"true": True, "false": False}.get(text.lower(), text)
+    return text

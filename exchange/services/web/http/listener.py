@@ -1,0 +1,103 @@
+"""Accept connections within the configured limits."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import cast
+
+from aiohttp import web
+
+from exchange.config.address import is_loopback
+from exchange.services.web.config import Config
+from exchange.services.web.problems import Problem
+
+FIRST_REQUEST_S = 10.0
+KEEPALIVE_S = 75.0
+REFUSAL_LINGER_S = 0.5
+SHUTDOWN_S = 2.0
+
+
+class Connection(web.RequestHandler):
+    """An HTTP connection that is counted, and closed unless it sends a request in time."""
+
+    def __init__(self, server: web.Server, counts: Counter[str], config: Config) -> None:
+        loop = asyncio.get_running_loop()
+        super().__init__(
+            server,
+            loop=loop,
+            access_log=None,  # type: ignore[arg-type]
+            keepalive_timeout=KEEPALIVE_S,
+            auto_decompress=False,
+        )
+        self._counts = counts
+        self._config = config
+        self._limits: dict[str, int] = {}
+        self._is_refused = False
+        self.first_request_deadline = loop.call_later(FIRST_REQUEST_S, self.force_close)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Count the connection, or answer 429 at once."""
+        super().connection_made(transport)
+        limits = {"this server": self._config.connections}
+        peer = transport.get_extra_info("peername")
+        if peer and not is_loopback(peer[0]):
+            limits[peer[0]] = self._config.address_connections
+        for scope, limit in limits.items():
+            if self._counts[scope] >= limit:
+                self._refuse(cast("asyncio.Transport", transport), scope, limit)
+                return
+        self._limits = limits
+        self._counts.update(limits.keys())
+
+    def data_received(self, data: bytes) -> None:
+        """Parse requests, unless the connection was refused."""
+        if not self._is_refused:
+            super().data_received(data)
+
+    def connection_lost(self, exc: BaseException | None) -> None:
+        """Free the connection's place."""
+        super().connection_lost(exc)
+        self.first_request_deadline.cancel()
+        for scope in self._limits:
+            self._counts[scope] -= 1
+            if not self._counts[scope]:
+                del self._counts[scope]
+
+    def _refuse(self, transport: asyncio.Transport, scope: str, limit: int) -> None:
+        self._is_refused = True
+        detail = f"{scope} is at its limit of {limit} connections; reuse one or retry later"
+        body = Problem(429, "TOO_MANY_CONNECTIONS", detail).document()
+        transport.write(
+            b"HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\nConnection: close\r\n"
+            b"Content-Type: application/problem+json\r\nContent-Length: %d\r\n\r\n%s"
+            % (len(body), body)
+        )
+        # Closing with the request unread would reset the connection and lose the answer.
+        asyncio.get_running_loop().call_later(REFUSAL_LINGER_S, self.force_close)
+
+
+@asynccontextmanager
+async def listening(
+    app: web.Application, sock: socket.socket, tls: ssl.SSLContext | None, config: Config
+) -> AsyncIterator[None]:
+    """Serve `app` on a bound socket."""
+    runner = web.AppRunner(app, shutdown_timeout=SHUTDOWN_S)
+    await runner.setup()
+    counts = Counter[str]()
+    server = await asyncio.get_running_loop().create_server(
+        lambda: Connection(cast("web.Server", runner.server), counts, config),
+        sock=sock,
+        ssl=tls,
+        ssl_handshake_timeout=FIRST_REQUEST_S / 2 if tls else None,
+        backlog=socket.SOMAXCONN,
+    )
+    try:
+        yield
+    finally:
+        server.close()
+        await runner.cleanup()

@@ -1,0 +1,110 @@
+"""Declare REST routes. One declaration gives validation, the permission check and OpenAPI."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any, TypeVar, get_type_hints
+
+import msgspec
+from aiohttp import web
+
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Params, convert, form_fields, json_object, read_body
+from exchange.services.web.gateway import GATEWAY, Call
+from exchange.services.web.problems import invalid
+
+PREFIX = "/api/v1"
+BODY_METHODS = frozenset({"POST", "PUT", "PATCH"})
+KEY_FIELDS = ("requestId", "clientOrderId")
+
+Function = TypeVar("Function", bound=Callable[..., Awaitable[object]])
+
+
+@dataclass(frozen=True)
+class Route:
+    """One operation. `takes` and `gives` are Python types or protobuf descriptors."""
+
+    method: str
+    path: str
+    permission: Permission
+    name: str
+    description: str
+    takes: Any
+    gives: Any
+    answer: Callable[[Call, dict[str, Any]], Awaitable[object]]
+    status: int = 200
+    key_field: str = ""
+
+    async def handle(self, request: web.Request) -> web.StreamResponse:
+        """Authenticate, gather the fields of path and query or body, and answer."""
+        call = await request.app[GATEWAY].caller(request)
+        call.admit(self.permission, is_read=self.method == "GET")
+        query, body = request.rel_url.raw_query_string, await read_body(request)
+        if self.method in BODY_METHODS:
+            if query:
+                raise invalid("query", f"{self.method} takes its fields in a JSON body")
+            fields = json_object(body or b"{}")
+        elif body and json_object(body):  # a filter that was ignored could cancel too much
+            raise invalid("body", f"{self.method} takes its fields in the query string")
+        else:
+            fields = form_fields(query)
+        for name, value in request.match_info.items():
+            if name in fields:
+                raise invalid(name, "is already in the path")
+            fields[name] = value.encode(errors="replace").decode()
+        key = request.headers.get("Idempotency-Key")
+        if key and self.key_field and not fields.get(self.key_field):
+            fields[self.key_field] = key.strip('"').encode(errors="replace").decode()
+        result = await self.answer(call, fields)
+        if isinstance(result, web.StreamResponse):
+            return result
+        return json_response(result, self.status)
+
+
+ROUTES: list[Route] = []
+
+
+def route(
+    method: str, path: str, permission: Permission, *, status: int = 200
+) -> Callable[[Function], Function]:
+    """Serve `async def name(call, params) -> View` at PREFIX + path.
+
+    `params` is optional; its type, a subclass of Params, holds the fields of the path and of the
+    query or JSON body. The function may return a `web.Response` instead, such as a download.
+    """
+
+    def register(function: Function) -> Function:
+        hints = get_type_hints(function)
+        takes = hints.get("params", Params)
+        strict = method in BODY_METHODS and "{" not in path
+
+        def answer(call: Call, fields: dict[str, Any]) -> Awaitable[object]:
+            params = convert(fields, takes, strict=strict)
+            return function(call, params) if "params" in hints else function(call)
+
+        keys = [name for name in KEY_FIELDS if name in takes.__struct_encode_fields__]
+        key_field = keys[0] if keys and method != "GET" else ""
+        names = (function.__name__, inspect.getdoc(function) or "")
+        gives = hints["return"]
+        ROUTES.append(
+            Route(method, path, permission, *names, takes, gives, answer, status, key_field)
+        )
+        return function
+
+    return register
+
+
+def json_response(value: object, status: int = 200) -> web.Response:
+    """Encode structs, lists and dictionaries."""
+    return web.Response(
+        body=msgspec.json.encode(value), status=status, content_type="application/json"
+    )
+
+
+def install(app: web.Application) -> None:
+    """Add the declared routes. A symbol in a path may contain a slash."""
+    for each in ROUTES:
+        path = PREFIX + each.path.replace("{symbol}", "{symbol:.+}")
+        app.router.add_route(each.method, path, each.handle)

@@ -1,0 +1,284 @@
+"""Orders, fills and portfolios as clients see them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import IntEnum
+from typing import Annotated
+
+from exchange.api.v1 import common_pb2, risk_service_pb2
+from exchange.client import messages
+from exchange.model.enums import (
+    CancelReason,
+    ExecType,
+    OrderFlag,
+    OrdStatus,
+    OrdType,
+    PegType,
+    Side,
+    TimeInForce,
+)
+from exchange.services.web.decoding import View, one_of
+from exchange.services.web.market.units import Market, Markets, stamp_text
+
+SideName = Annotated[str, one_of(Side)]
+TypeName = Annotated[str, one_of(OrdType)]
+LifetimeName = Annotated[str, one_of(TimeInForce)]
+
+FLAGS = {
+    "post_only": OrderFlag.POST_ONLY.value,
+    "post_only_reprice": OrderFlag.POST_ONLY_REPRICE.value,
+    "hidden": OrderFlag.HIDDEN.value,
+    "all_or_none": OrderFlag.ALL_OR_NONE.value,
+    "reduce_only": OrderFlag.REDUCE_ONLY.value,
+    "dark": OrderFlag.DARK_BOOK.value,
+    "short_sell": OrderFlag.SHORT_SELL.value,
+    "short_exempt": OrderFlag.SHORT_EXEMPT.value,
+}
+TRADE_STATUSES: dict[int, str] = {
+    ExecType.TRADE: "EXECUTED",
+    ExecType.TRADE_CANCEL: "BUSTED",
+    ExecType.TRADE_CORRECT: "CORRECTED",
+}
+LIQUIDITY = {common_pb2.LIQUIDITY_MAKER: "MAKER", common_pb2.LIQUIDITY_TAKER: "TAKER"}
+ACCOUNT_TYPES = {
+    risk_service_pb2.ACCOUNT_TYPE_CASH: "CASH",
+    risk_service_pb2.ACCOUNT_TYPE_MARGIN: "MARGIN",
+}
+
+
+class Fill(View):
+    """One side of a trade. A bust or correction is a further fill with the same tradeId."""
+
+    trade_id: str
+    seq: str
+    status: str
+    order_id: str
+    client_order_id: str
+    account: str
+    symbol: str
+    side: SideName
+    price: str
+    quantity: str
+    fee: str
+    fee_currency: str
+    liquidity: str | None
+    time: str | None
+
+
+class Order(View):
+    """An order. `fills` lists the trades that the answered request itself caused."""
+
+    order_id: str
+    client_order_id: str
+    account: str
+    symbol: str
+    side: SideName
+    order_type: TypeName
+    time_in_force: LifetimeName
+    status: Annotated[str, one_of(OrdStatus)]
+    quantity: str
+    filled_quantity: str
+    remaining_quantity: str
+    price: str | None
+    average_price: str | None
+    updated_at: str | None
+    created_at: str | None = None
+    expires_at: str | None = None
+    cancel_reason: str | None = None
+    stop_price: str | None = None
+    trail_amount: str | None = None
+    trail_basis_points: int | None = None
+    peg: str | None = None
+    peg_offset: str | None = None
+    peg_limit: str | None = None
+    display_quantity: str | None = None
+    min_quantity: str | None = None
+    oco_client_order_id: str = ""
+    parent_client_order_id: str = ""
+    cash_amount: str = ""
+    post_only: bool = False
+    post_only_reprice: bool = False
+    hidden: bool = False
+    all_or_none: bool = False
+    reduce_only: bool = False
+    dark: bool = False
+    short_sell: bool = False
+    short_exempt: bool = False
+    fills: list[Fill] | None = None
+
+
+class Balance(View):
+    """An account in one currency or asset."""
+
+    currency: str
+    cash: str
+    reserved: str
+    buying_power: str
+    equity: str
+    gross_value: str
+    initial_margin: str
+    maintenance_margin: str
+    realised_pnl: str
+    unrealised_pnl: str
+    margin_call_deadline: str | None
+
+
+class Position(View):
+    """An account in one instrument; a short position is negative."""
+
+    symbol: str
+    currency: str
+    quantity: str
+    average_price: str | None
+    mark_price: str | None
+    market_value: str
+    realised_pnl: str
+    unrealised_pnl: str
+
+
+class Portfolio(View):
+    """One account. Without an accountType its orders are not checked against its funds."""
+
+    member: str
+    account: str
+    account_type: str | None
+    balances: list[Balance]
+    positions: list[Position]
+
+
+def name_of(kind: type[IntEnum], number: int) -> str | None:
+    """The name of an API enum's number; None for 0."""
+    return kind(number).name if number else None
+
+
+def client_order_id(row: messages.Order | messages.ExecutionReport) -> str:
+    """The order's own id, where a cancel report carries the request's."""
+    if isinstance(row, messages.ExecutionReport) and row.exec_type == common_pb2.EXEC_TYPE_CANCELED:
+        return row.orig_cl_ord_id or row.cl_ord_id
+    return row.cl_ord_id
+
+
+def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -> Order:
+    """An order from a query or a report."""
+    order = Order(
+        order_id=str(row.order_id),
+        client_order_id=client_order_id(row),
+        account=row.account,
+        symbol=row.symbol,
+        side=Side(row.side).name,
+        order_type=OrdType(row.ord_type).name,
+        time_in_force=TimeInForce(row.time_in_force).name,
+        status=OrdStatus(row.ord_status).name,
+        quantity=market.quantity(row.order_qty),
+        filled_quantity=market.quantity(row.cum_qty),
+        remaining_quantity=market.quantity(row.leaves_qty),
+        price=market.price_if(row.price),
+        average_price=market.price_if(row.avg_px),
+        updated_at=stamp_text(row.transact_time),
+        expires_at=stamp_text(row.expire_time),
+    )
+    if isinstance(row, messages.Order):
+        order.created_at = stamp_text(row.entry_time)
+    elif row.canceled_qty:
+        order.cancel_reason = name_of(CancelReason, row.cancel_reason)
+    if row.flags:
+        for name, bit in FLAGS.items():
+            setattr(order, name, bool(row.flags & bit))
+    if row.HasField("terms"):
+        _add_terms(order, market, row.terms)
+    return order
+
+
+def outcome_view(market: Market, reports: Sequence[messages.ExecutionReport]) -> Order:
+    """An order after the reports of one command."""
+    order = order_view(market, reports[-1])
+    order.fills = [fill_view(market, report) for report in reports if report.trade_id]
+    for report in reports:
+        if report.HasField("terms"):
+            _add_terms(order, market, report.terms)
+    return order
+
+
+def _add_terms(order: Order, market: Market, terms: common_pb2.OrderTerms) -> None:
+    order.stop_price = market.price_if(terms.stop_price)
+    if terms.trail_unit == common_pb2.TRAIL_UNIT_BASIS_POINTS:
+        order.trail_basis_points = terms.trail
+    else:
+        order.trail_amount = market.step(terms.trail) if terms.trail else None
+    order.peg = name_of(PegType, terms.peg)
+    order.peg_offset = market.step(terms.peg_offset) if terms.peg else None
+    order.peg_limit = market.price_if(terms.peg_limit)
+    order.display_quantity = market.quantity(terms.display_qty) if terms.display_qty else None
+    order.min_quantity = market.quantity(terms.min_qty) if terms.min_qty else None
+    order.oco_client_order_id = terms.oco_cl_ord_id
+    order.parent_client_order_id = terms.parent_cl_ord_id
+    order.cash_amount = terms.cash_qty
+
+
+def fill_view(market: Market, report: messages.ExecutionReport) -> Fill:
+    """The fill of a report that has a trade id."""
+    return Fill(
+        trade_id=str(report.trade_id),
+        seq=str(report.exec_id),
+        status=TRADE_STATUSES[report.exec_type],
+        order_id=str(report.order_id),
+        client_order_id=report.cl_ord_id,
+        account=report.account,
+        symbol=report.symbol,
+        side=Side(report.side).name,
+        price=market.price(report.last_px),
+        quantity=market.quantity(report.last_qty),
+        fee=report.commission or "0",
+        fee_currency=report.commission_currency or market.instrument.currency,
+        liquidity=LIQUIDITY.get(report.liquidity),
+        time=stamp_text(report.transact_time),
+    )
+
+
+def balance_view(row: messages.Balance) -> Balance:
+    """A balance, whose amounts are decimal text already."""
+    return Balance(
+        currency=row.currency,
+        cash=row.cash,
+        reserved=row.reserved,
+        buying_power=row.buying_power,
+        equity=row.equity,
+        gross_value=row.gross_value,
+        initial_margin=row.initial_margin,
+        maintenance_margin=row.maintenance_margin,
+        realised_pnl=row.realised,
+        unrealised_pnl=row.unrealised,
+        margin_call_deadline=stamp_text(row.call_deadline),
+    )
+
+
+async def portfolio_view(markets: Markets, row: messages.Portfolio) -> Portfolio:
+    """An account with its open positions, and the closed ones that left a profit or loss."""
+    held = [holding for holding in row.holdings if holding.qty or holding.realised != "0"]
+    return Portfolio(
+        member=row.member,
+        account=row.account,
+        account_type=ACCOUNT_TYPES.get(row.limits.account_type),
+        balances=[balance_view(balance) for balance in row.balances],
+        positions=[_position(await markets.get(holding.symbol), holding) for holding in held],
+    )
+
+
+def _position(market: Market, row: messages.Holding) -> Position:
+    return Position(
+        symbol=row.symbol,
+        currency=row.currency,
+        quantity=market.quantity(row.qty),
+        average_price=market.price_if(row.average_px),
+        mark_price=market.price_if(row.mark_px),
+        market_value=row.market_value,
+        realised_pnl=row.realised,
+        unrealised_pnl=row.unrealised,
+    )
+
+
+def new_reports(rows: Sequence[object], account: str) -> list[messages.ExecutionReport]:
+    """The execution reports of an account ("" = any), without the answers to retries."""
+    reports = (row for row in rows if isinstance(row, messages.ExecutionReport))
+    return [row for row in reports if account in {"", row.account} and not row.poss_dup]

@@ -1,0 +1,153 @@
+"""Convert between the integers of the gRPC API and exact decimal text."""
+
+from __future__ import annotations
+
+import functools
+import re
+import time
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from exchange.client.decimals import INT64_MAX
+from exchange.gateway.translate.money import cash_text
+from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
+from exchange.model.units import NS_PER_S, PRICE_MAX
+from exchange.services.runtime import Context
+from exchange.services.web.config import Config
+from exchange.services.web.problems import Problem, invalid
+
+DIGITS_MAX = 60
+
+
+def decimal_text(units: int, decimals: int) -> str:
+    """`units` of 10**-decimals, with no exponent and no trailing zeros."""
+    return PriceScale(decimals).text(units) if decimals else str(units)
+
+
+def to_units(value: Decimal | None, decimals: int, field: str, most: int = INT64_MAX) -> int:
+    """The inverse of `decimal_text`, which refuses to round; 0 for None."""
+    if value is None:
+        return 0
+    if value.is_finite() and max(abs(value.adjusted()), len(str(value))) <= DIGITS_MAX:
+        numerator, denominator = value.as_integer_ratio()
+        units, rest = divmod(numerator * int(10**decimals), denominator)
+        if rest:
+            raise invalid(field, f"{value:f} has more than {decimals} decimal places")
+        if abs(units) <= most:
+            return units
+    raise invalid(
+        field, f"{value!s:.40} is out of range; the most is {decimal_text(most, decimals)}"
+    )
+
+
+@functools.lru_cache(maxsize=64)
+def time_text(ns: int) -> str:
+    """RFC 3339 in UTC, with nanoseconds."""
+    seconds, nanos = divmod(ns, NS_PER_S)
+    return f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds))}.{nanos:09d}Z"
+
+
+def stamp_text(stamp: Timestamp) -> str | None:
+    """The same of a protobuf time; None if it is unset."""
+    return time_text(stamp.seconds * NS_PER_S + stamp.nanos) if stamp.seconds else None
+
+
+def datetime_ns(moment: datetime | None, field: str) -> int:
+    """Nanoseconds since the Unix epoch; 0 for None."""
+    if moment is None:
+        return 0
+    ns = (moment - datetime.fromtimestamp(0, UTC)) // timedelta(microseconds=1) * 1000
+    if not 0 <= ns <= INT64_MAX:
+        raise invalid(field, f"{moment.isoformat()} is not between 1970 and 2262")
+    return ns
+
+
+class Market:
+    """An instrument and its units."""
+
+    def __init__(self, instrument: Instrument) -> None:
+        self.instrument = instrument
+        self.symbol = instrument.symbol
+        self.qty_decimals = instrument.qty_decimals
+        self.scale = PriceScale.of(instrument)
+
+    @property
+    def min_notional(self) -> str:
+        """The smallest order value, in the quote currency."""
+        return cash_text(self.instrument.min_order_notional)
+
+    def price(self, units: int) -> str:
+        """A displayed price."""
+        return self.scale.text(units)
+
+    def price_if(self, units: int) -> str | None:
+        """A displayed price; None for the API's 0."""
+        return self.price(units) if units else None
+
+    def step(self, units: int) -> str:
+        """A displayed difference of prices, such as a tick."""
+        return decimal_text(units, self.instrument.price_decimals)
+
+    def quantity(self, units: int | str) -> str:
+        """A displayed quantity."""
+        return decimal_text(int(units or 0), self.qty_decimals)
+
+    def notional(self, units: int | str, quantity: int | str) -> str:
+        """A sum of price times quantity over a total `quantity`, in the quote currency."""
+        value = int(units or 0) - self.instrument.price_offset * int(quantity or 0)
+        return cash_text(value * self.instrument.cash_scale)
+
+    def price_units(self, value: Decimal | None, field: str) -> int:
+        """The API's integer of a displayed price; 0 for None."""
+        if value is None:
+            return 0
+        units = self.step_units(value, field) + self.instrument.price_offset
+        if not 0 < units <= PRICE_MAX:
+            raise invalid(
+                field, f"{value} must be above {self.price(0)} and at most {self.price(PRICE_MAX)}"
+            )
+        return units
+
+    def step_units(self, value: Decimal | None, field: str) -> int:
+        """The API's integer of a difference of prices; 0 for None."""
+        return to_units(value, self.instrument.price_decimals, field)
+
+    def quantity_units(self, value: Decimal | None, field: str) -> int:
+        """The API's integer of a positive displayed quantity; 0 for None."""
+        units = to_units(value, self.qty_decimals, field)
+        if value is not None and units <= 0:
+            raise invalid(field, f"{value} must be greater than 0")
+        return units
+
+
+class Markets:
+    """Finds instruments in the service's directory."""
+
+    def __init__(self, ctx: Context[Config]) -> None:
+        self._ctx = ctx
+
+    async def all(self) -> list[Market]:
+        """Every instrument, in listing order."""
+        await self._ctx.sync()
+        return [Market(row) for row in self._ctx.directory.instruments()]
+
+    async def get(self, symbol: str, status: int = 404) -> Market:
+        """An instrument by symbol in any case, or by a unique spelling without punctuation."""
+        wanted = symbol.strip().upper()
+        if found := self._ctx.directory.instrument_by_symbol(wanted):
+            return Market(found)
+        markets = await self.all()
+        matches = [each for each in markets if each.symbol == wanted] or [
+            each for each in markets if re.sub(r"[-/_]", "", each.symbol) == wanted
+        ]
+        if len(matches) != 1:
+            detail = f"unknown symbol {symbol[:40]!r}; GET /api/v1/instruments lists them"
+            raise Problem(status, "UNKNOWN_SYMBOL", detail, field="symbol")
+        return matches[0]
+
+    async def filter(self, symbol: str) -> str:
+        """The listed spelling of a symbol that may be ""."""
+        return (await self.get(symbol)).symbol if symbol else ""

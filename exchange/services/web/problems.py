@@ -1,0 +1,90 @@
+"""Errors as RFC 9457 problem details."""
+
+from __future__ import annotations
+
+import logging
+import math
+from http import HTTPStatus
+
+import msgspec
+from aiohttp import web
+
+from exchange.client import ClientError
+from exchange.errors import ExchangeError
+from exchange.gateway.translate.status import answer
+
+DETAIL_CHARS_MAX = 1000
+RETRIED = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE)
+STATUSES = {
+    "INVALID_ARGUMENT": 400,
+    "OUT_OF_RANGE": 400,
+    "UNAUTHENTICATED": 401,
+    "PERMISSION_DENIED": 403,
+    "NOT_FOUND": 404,
+    "ALREADY_EXISTS": 409,
+    "ABORTED": 409,
+    "FAILED_PRECONDITION": 422,
+    "RESOURCE_EXHAUSTED": 429,
+    "UNAVAILABLE": 503,
+    "CANCELLED": 503,
+    "DEADLINE_EXCEEDED": 503,
+}
+
+log = logging.getLogger("lockstep.web")
+
+
+class Problem(Exception):
+    """A failed request. `code` is part of the API; `extra` adds members to the document."""
+
+    def __init__(self, status: int, code: str, detail: str, **extra: str) -> None:
+        self.detail = detail[:DETAIL_CHARS_MAX].encode(errors="replace").decode()
+        super().__init__(self.detail)
+        self.status = status
+        self.code = code
+        self.extra = {name: value for name, value in extra.items() if value}
+        self.headers = {"Retry-After": "1"} if status in RETRIED else {}
+        if status == HTTPStatus.UNAUTHORIZED:
+            self.headers["WWW-Authenticate"] = "Bearer"
+
+    def fields(self) -> dict[str, object]:
+        """What HTTP and WebSocket errors have in common."""
+        return {"status": self.status, "code": self.code, "detail": self.detail, **self.extra}
+
+    def document(self) -> bytes:
+        """The application/problem+json body."""
+        title = HTTPStatus(self.status).phrase
+        return msgspec.json.encode({"type": "about:blank", "title": title, **self.fields()})
+
+    def response(self) -> web.Response:
+        """The HTTP response."""
+        return web.Response(
+            status=self.status,
+            body=self.document(),
+            content_type="application/problem+json",
+            headers=self.headers,
+        )
+
+
+def invalid(field: str, detail: str) -> Problem:
+    """A 400 that names the field at fault."""
+    return Problem(400, "INVALID_FIELD", f"{field}: {detail}", field=field)
+
+
+def problem_of(error: Exception) -> Problem:
+    """Translate any error. An unexpected one is logged and reported as a 500."""
+    match error:
+        case Problem():
+            return error
+        case ClientError(fault=fault):
+            status = 503 if fault.reason == "OUTCOME_UNKNOWN" else STATUSES.get(fault.code, 502)
+            problem = Problem(status, fault.reason, fault.message, field=error.field)
+            if fault.retry_after_s:
+                problem.headers["Retry-After"] = str(math.ceil(fault.retry_after_s))
+            return problem
+        case ExchangeError() | TimeoutError():
+            code, reason, message, _ = answer(error)
+            if code.name in STATUSES:
+                return Problem(STATUSES[code.name], reason, message)
+    log.error("request failed", exc_info=error)
+    detail = "the web service failed and logged why; a command may or may not have taken effect"
+    return Problem(500, "INTERNAL", detail)

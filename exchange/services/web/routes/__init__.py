@@ -1,0 +1,1 @@
+"""REST routes under /api/v1. Every module here is loaded at start."""

@@ -1,0 +1,197 @@
+"""Instruments and public market data."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Annotated
+
+import msgspec
+
+from exchange.api.v1.market_data_service_pb2 import ListTradesRequest
+from exchange.api.v1.market_data_service_pb2_grpc import MarketDataServiceStub
+from exchange.model.enums import AssetClass, InstrumentStatus, Phase
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Limit, Name, Params, View
+from exchange.services.web.gateway import Call
+from exchange.services.web.http.routing import route
+from exchange.services.web.market import public_views as views
+from exchange.services.web.market.units import Market, datetime_ns
+
+Moment = Annotated[datetime, msgspec.Meta(tz=True)]
+
+
+class SymbolRef(Params, frozen=True):
+    """An instrument."""
+
+    symbol: Annotated[str, msgspec.Meta(max_length=64, examples=["ABC"])]
+
+
+class BookQuery(SymbolRef, frozen=True):
+    """Levels per side."""
+
+    depth: Limit = 50
+
+
+class TradeQuery(SymbolRef, frozen=True):
+    """A page of trades."""
+
+    limit: Limit = 100
+    page_token: str = ""
+
+
+class CandleQuery(SymbolRef, frozen=True):
+    """An interval from 1s to 1d, and a period; by default the newest candles."""
+
+    interval: Name = "1m"
+    start: Moment | None = None
+    end: Moment | None = None
+    limit: Limit = 500
+
+
+class Instrument(View):
+    """What can be traded, and in which steps. `tickTable` lists [from price, tick size]."""
+
+    symbol: str
+    asset_class: str
+    base_asset: str | None
+    currency: str
+    status: str
+    phase: str
+    tick_size: str
+    tick_table: list[tuple[str, str]]
+    min_notional: str
+    lot_size: str
+    min_quantity: str
+    max_quantity: str
+    contract_multiplier: str
+    reference_price: str | None
+
+
+class Instruments(View):
+    """In listing order."""
+
+    instruments: list[Instrument]
+
+
+class OrderBook(View):
+    """Levels as [price, quantity], best first."""
+
+    symbol: str
+    seq: str
+    bids: views.Levels
+    asks: views.Levels
+
+
+class TradePage(View):
+    """Newest first; the last page has no nextPageToken."""
+
+    trades: list[views.Trade]
+    next_page_token: str | None
+
+
+class Candles(View):
+    """Oldest first. An interval without trades has no candle."""
+
+    symbol: str
+    interval: str
+    candles: list[views.Candle]
+
+
+class Tickers(View):
+    """In listing order."""
+
+    tickers: list[views.Ticker]
+
+
+def _instrument(call: Call, market: Market) -> Instrument:
+    row = market.instrument
+    return Instrument(
+        symbol=row.symbol,
+        asset_class=AssetClass(row.asset_class).name,
+        base_asset=row.base_asset or None,
+        currency=row.currency,
+        status=InstrumentStatus(row.status).name,
+        phase=Phase(call.ctx.directory.phase(row.instrument_id)).name,
+        tick_size=market.step(row.tick_size),
+        tick_table=[
+            (market.price(band.from_price), market.step(band.tick_size)) for band in row.tick_table
+        ],
+        min_notional=market.min_notional,
+        lot_size=market.quantity(row.lot_size),
+        min_quantity=market.quantity(max(row.min_order_qty, row.lot_size)),
+        max_quantity=market.quantity(row.max_order_qty),
+        contract_multiplier=str(row.contract_multiplier),
+        reference_price=market.price_if(row.reference_price),
+    )
+
+
+@route("GET", "/instruments", Permission.PUBLIC)
+async def list_instruments(call: Call) -> Instruments:
+    """List all instruments."""
+    return Instruments([_instrument(call, market) for market in await call.markets.all()])
+
+
+@route("GET", "/instruments/{symbol}", Permission.PUBLIC)
+async def get_instrument(call: Call, params: SymbolRef) -> Instrument:
+    """Get one instrument."""
+    await call.ctx.sync()
+    return _instrument(call, await call.markets.get(params.symbol))
+
+
+@route("GET", "/market-data/quote/{symbol}", Permission.PUBLIC)
+async def get_quote(call: Call, params: SymbolRef) -> views.Quote:
+    """Get the best bid and offer, and the last trade."""
+    market = await call.markets.get(params.symbol)
+    (quote,) = await call.ctx.reader.quotes(market.symbol)
+    return views.quote_view(market, quote)
+
+
+@route("GET", "/market-data/order-book/{symbol}", Permission.PUBLIC)
+async def get_order_book(call: Call, params: BookQuery) -> OrderBook:
+    """Get the displayed book, including every order acknowledged so far."""
+    market = await call.markets.get(params.symbol)
+    book = await call.ctx.client.order_book(market.symbol, depth=params.depth)
+    bids, asks = views.levels_view(market, book.bids), views.levels_view(market, book.asks)
+    return OrderBook(market.symbol, str(book.seq), bids, asks)
+
+
+@route("GET", "/market-data/trades/{symbol}", Permission.PUBLIC)
+async def list_trades(call: Call, params: TradeQuery) -> TradePage:
+    """List an instrument's trades, as they stand after busts and corrections."""
+    market = await call.markets.get(params.symbol)
+    request = ListTradesRequest(
+        symbol=market.symbol, page_size=params.limit, page_token=params.page_token
+    )
+    page = await call.ctx.reader.api(MarketDataServiceStub).ListTrades(request)
+    return TradePage(
+        [views.trade_view(market, row) for row in page.trades], page.next_page_token or None
+    )
+
+
+@route("GET", "/market-data/candles/{symbol}", Permission.PUBLIC)
+async def list_candles(call: Call, params: CandleQuery) -> Candles:
+    """List candles."""
+    market = await call.markets.get(params.symbol)
+    rows = await call.ctx.reader.candles(
+        market.symbol,
+        params.interval,
+        start_ns=datetime_ns(params.start, "start"),
+        end_ns=datetime_ns(params.end, "end"),
+        limit=params.limit,
+    )
+    return Candles(market.symbol, params.interval, [views.candle_view(market, row) for row in rows])
+
+
+@route("GET", "/market-data/tickers", Permission.PUBLIC)
+async def list_tickers(call: Call) -> Tickers:
+    """Get every instrument's statistics over 24 hours."""
+    rows = await call.ctx.reader.statistics()
+    return Tickers([views.ticker_view(await call.markets.get(row.symbol), row) for row in rows])
+
+
+@route("GET", "/market-data/status/{symbol}", Permission.PUBLIC)
+async def get_status(call: Call, params: SymbolRef) -> views.Status:
+    """Get the trading phase, with the state of an auction or halt."""
+    market = await call.markets.get(params.symbol)
+    (status,) = await call.ctx.reader.trading_status(market.symbol)
+    return views.status_view(market, status)

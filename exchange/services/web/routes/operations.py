@@ -1,0 +1,134 @@
+"""Cluster health, member exposure, halts and kill switches."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+from exchange.api.v1 import admin_service_pb2 as admin
+from exchange.client.messages import NodeStatus
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Limit, Params, View
+from exchange.services.web.gateway import Call
+from exchange.services.web.http.grpc_routes import expose
+from exchange.services.web.http.routing import route
+from exchange.services.web.market.account_views import Balance, balance_view
+from exchange.services.web.market.monitor import Sample
+
+expose("POST", "/operations/halt", admin, "HaltTrading")
+expose("POST", "/operations/resume", admin, "ResumeTrading")
+expose("GET", "/operations/kill-switches", admin, "ListKillSwitches")
+expose("POST", "/operations/kill-switches", admin, "EngageKillSwitch")
+expose("POST", "/operations/kill-switches/release", admin, "ReleaseKillSwitch")
+
+
+class Node(View):
+    """One node. Nodes with the same appliedIndex have the same digest."""
+
+    name: str
+    role: str
+    kind: str
+    endpoint: str
+    healthy: bool
+    in_sync: bool
+    epoch: int
+    applied_index: str
+    lag_ms: float
+    digest: str
+
+
+class ServiceHealth(View):
+    """One running copy of a service."""
+
+    name: str
+    state: str
+    healthy: bool
+    lag_events: int | None
+
+
+class Alarm(View):
+    """Something that needs attention."""
+
+    source: str
+    text: str
+
+
+class Cluster(View):
+    """The nodes and services, with up to five minutes of load."""
+
+    nodes: list[Node]
+    services: list[ServiceHealth]
+    alarms: list[Alarm]
+    samples: list[Sample]
+
+
+class ExposureQuery(Params, frozen=True):
+    """How many rows."""
+
+    limit: Limit = 200
+
+
+class Exposure(View):
+    """One account in one currency."""
+
+    member: str
+    account: str
+    balance: Balance
+
+
+class Exposures(View):
+    """Margin calls first, then by gross value."""
+
+    exposures: list[Exposure]
+    margin_calls: int
+
+
+def _node(row: NodeStatus) -> Node:
+    return Node(
+        name=row.name,
+        role=row.role,
+        kind=row.kind,
+        endpoint=row.endpoint,
+        healthy=row.healthy,
+        in_sync=row.in_sync,
+        epoch=row.epoch,
+        applied_index=str(row.applied_seq),
+        lag_ms=row.lag_ms,
+        digest=row.digest,
+    )
+
+
+@route("GET", "/operations/cluster", Permission.VENUE_READ)
+async def get_cluster(call: Call) -> Cluster:
+    """Get the state of the nodes and services. It is answered without a primary too."""
+    monitor = call.gateway.monitor
+    view = await monitor.view()
+    services = await call.ctx.client.services() if await monitor.is_live() else []
+    nodes = view.nodes
+    unnamed = sorted(view.errors.keys() - {node.endpoint for node in nodes})
+    alarms = [Alarm(endpoint, "does not answer") for endpoint in unnamed]
+    alarms += (Alarm(node.name, text) for node in nodes for text in node.alarms)
+    alarms += (Alarm(row.name, text) for row in services for text in row.alarms)
+    health = [
+        ServiceHealth(
+            row.name, row.state, row.healthy, row.lag_events if row.HasField("seq") else None
+        )
+        for row in services
+    ]
+    return Cluster(list(map(_node, nodes)), health, alarms, list(monitor.samples))
+
+
+@route("GET", "/operations/exposure", Permission.VENUE_READ)
+async def list_exposures(call: Call, params: ExposureQuery) -> Exposures:
+    """List the accounts with the largest exposure."""
+    rows = [
+        Exposure(account.member, account.account, balance_view(balance))
+        for member in call.ctx.directory.members()
+        for account in await call.ctx.reader.portfolios(member.name)
+        for balance in account.balances
+    ]
+    rows.sort(
+        key=lambda row: (not row.balance.margin_call_deadline, -Decimal(row.balance.gross_value))
+    )
+    return Exposures(
+        rows[: params.limit], sum(bool(row.balance.margin_call_deadline) for row in rows)
+    )

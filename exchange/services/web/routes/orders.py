@@ -1,0 +1,145 @@
+"""Place, amend, cancel and list orders."""
+
+from __future__ import annotations
+
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
+from exchange.client import NotFoundError, cancel_order
+from exchange.model.enums import Side
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import ClientId, Id, Limit, Name, Params, View, choose
+from exchange.services.web.gateway import Call
+from exchange.services.web.http.routing import route
+from exchange.services.web.market.account_views import Order, SideName, order_view, outcome_view
+from exchange.services.web.market.order_entry import check_accepted
+from exchange.services.web.market.order_requests import Amendment, NewOrder
+from exchange.services.web.problems import Problem
+
+
+class OrderRef(Params, frozen=True):
+    """An order of the caller."""
+
+    order_id: Id
+
+
+class OrderFilter(Params, frozen=True):
+    """Which orders to list. `clientOrderId` finds one order, whatever the other filters say."""
+
+    symbol: Name = ""
+    account: Name = ""
+    member: Name = ""
+    open: bool = False
+    client_order_id: ClientId = ""
+    limit: Limit = 100
+    page_token: str = ""
+
+
+class CancelFilter(Params, frozen=True):
+    """Which orders to cancel; by default all."""
+
+    symbol: Name = ""
+    account: Name = ""
+    side: SideName | None = None
+    request_id: ClientId = ""
+
+
+class OrderPage(View):
+    """A page may be short; the last one has no nextPageToken."""
+
+    orders: list[Order]
+    next_page_token: str | None
+
+
+class Canceled(View):
+    """How many orders the request canceled; 0 on a retry."""
+
+    canceled_count: int
+
+
+@route("POST", "/orders", Permission.TRADE, status=201)
+async def place_order(call: Call, params: NewOrder) -> Order:
+    """Place an order.
+
+    A retry with the same clientOrderId returns the same order and places nothing.
+    """
+    market = await call.markets.get(params.symbol, status=422)
+    command = params.command(market, call.account(params.account))
+    return outcome_view(market, await call.gateway.orders.send(call.principal, command))
+
+
+@route("GET", "/orders", Permission.ACCOUNT_READ)
+async def list_orders(call: Call, params: OrderFilter) -> OrderPage:
+    """List open orders and those of this trading day, oldest first."""
+    member = call.member(params.member)
+    if params.client_order_id:
+        try:
+            page = pb.ListOrdersResponse(
+                orders=[await call.client.get_order(params.client_order_id, member=member)]
+            )
+        except NotFoundError:
+            return OrderPage([], None)
+    else:
+        request = pb.ListOrdersRequest(
+            member=member,
+            account=call.account(params.account),
+            symbol=await call.markets.filter(params.symbol),
+            live_only=params.open,
+            page_size=params.limit,
+            page_token=params.page_token,
+        )
+        page = await call.client.api(OrderServiceStub).ListOrders(request)
+    orders = [
+        order_view(await call.markets.get(row.symbol), row) for row in page.orders if row.symbol
+    ]
+    return OrderPage(orders, page.next_page_token or None)
+
+
+@route("DELETE", "/orders", Permission.TRADE)
+async def cancel_orders(call: Call, params: CancelFilter) -> Canceled:
+    """Cancel all open orders that match."""
+    outcome = await call.client.mass_cancel(
+        symbol=await call.markets.filter(params.symbol),
+        account=call.account(params.account),
+        side=choose(Side, params.side, "side") or None,
+        cl_ord_id=params.request_id or None,
+    )
+    check_accepted(outcome.report)
+    return Canceled(outcome.report.canceled_count)
+
+
+@route("GET", "/orders/{orderId}", Permission.ACCOUNT_READ)
+async def get_order(call: Call, params: OrderRef) -> Order:
+    """Get an open order, or one of this trading day."""
+    order = await call.client.get_order(order_id=params.order_id)
+    return order_view(await call.markets.get(order.symbol), order)
+
+
+@route("PATCH", "/orders/{orderId}", Permission.TRADE)
+async def amend_order(call: Call, params: Amendment) -> Order:
+    """Amend an order. Asking for the values that it already has succeeds."""
+    order = await call.client.get_order(order_id=params.order_id)
+    market = await call.markets.get(order.symbol)
+    try:
+        reports = await call.gateway.orders.send(call.principal, params.command(market, order))
+    except Problem as problem:
+        if problem.code == "NOTHING_TO_REPLACE":
+            return await get_order(call, OrderRef(params.order_id))
+        raise
+    return outcome_view(market, reports)
+
+
+@route("DELETE", "/orders/{orderId}", Permission.TRADE)
+async def cancel_one_order(call: Call, params: OrderRef) -> Order:
+    """Cancel an order. Canceling it again succeeds; a filled or expired order gives 409."""
+    try:
+        reports = await call.gateway.orders.send(
+            call.principal, cancel_order(order_id=params.order_id)
+        )
+    except Problem as problem:
+        if (
+            problem.code == "TOO_LATE"
+            and (order := await get_order(call, params)).status == "CANCELED"
+        ):
+            return order
+        raise
+    return outcome_view(await call.markets.get(reports[0].symbol), reports)

@@ -1,0 +1,1 @@
+"""WebSocket machinery: connections, shared topics and the native protocol."""

@@ -1,0 +1,172 @@
+"""All WebSocket clients and topics, and the limits on them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Hashable
+from contextlib import asynccontextmanager
+
+import msgspec
+from aiohttp import WSCloseCode, web
+
+from exchange.client import AsyncClient
+from exchange.services.runtime import Context, Principal
+from exchange.services.web.config import Config
+from exchange.services.web.market.monitor import Monitor
+from exchange.services.web.problems import RETRIED, Problem, problem_of
+from exchange.services.web.streaming.peer import Peer, frame
+from exchange.services.web.streaming.topic import BARE, Envelope, Source, Topic
+
+HEARTBEAT_S = 2.0
+OWNED_TOPICS_MAX = 64
+TOPICS_PER_CONNECTION = 100
+"""A node allows 256 streams on one connection."""
+
+
+class Hub:
+    """Starts a topic for its first subscriber and stops it after its last."""
+
+    def __init__(self, ctx: Context[Config], monitor: Monitor) -> None:
+        self._ctx = ctx
+        self._monitor = monitor
+        self._peers: dict[Peer, dict[str, Topic]] = {}
+        self._watches: dict[Peer, dict[Principal, Callable[[], None]]] = {}
+        self._topics: dict[tuple[str, Hashable], Topic] = {}
+        self._tasks: dict[Topic, asyncio.Task[None]] = {}
+        self._clients: dict[bool, list[AsyncClient]] = {True: [], False: []}
+        self._has_peers = asyncio.Event()
+        ctx.spawn(self._beat())
+
+    @asynccontextmanager
+    async def connection(self, request: web.Request, *, is_native: bool) -> AsyncIterator[Peer]:
+        """Accept a WebSocket, and drop its subscriptions when it ends."""
+        peer = await Peer.accept(request, is_native=is_native)
+        self._peers[peer] = {}
+        self._has_peers.set()
+        try:
+            yield peer
+        finally:
+            for topic in self._peers.pop(peer).values():
+                self._release(topic, peer)
+            for stop in self._watches.pop(peer, {}).values():
+                stop()
+            peer.close(WSCloseCode.OK, "")
+
+    def bind(self, peer: Peer, principal: Principal) -> None:
+        """Close the connection when the principal's credential is revoked or expires."""
+        watches = self._watches.setdefault(peer, {})
+        if principal not in watches:
+            watches[principal] = self._ctx.auth.watch(
+                principal, lambda fault: self.disconnect(peer, problem_of(fault))
+            )
+
+    async def subscribe(
+        self, peer: Peer, source: Source, envelope: Envelope = BARE, reply: object = None
+    ) -> None:
+        """Wait for the topic's initial state, then send `reply`, a snapshot and the updates."""
+        subscribed, limit = self._peers[peer], self._ctx.config.subscriptions
+        if source.name not in subscribed and len(subscribed) >= limit:
+            detail = f"a connection has at most {limit} subscriptions; unsubscribe from one"
+            raise Problem(429, "TOO_MANY_SUBSCRIPTIONS", detail)
+        topic = self.find(source.name, source.scope) or self._start(source)
+        topic.users += 1
+        try:
+            await topic.started.wait()
+            if topic.problem and self._tasks[topic].done():
+                raise topic.problem
+        except BaseException:
+            self._release(topic, peer)
+            raise
+        self.unsubscribe(peer, source.name)
+        subscribed[source.name] = topic
+        if reply is not None:
+            peer.send(reply)
+        topic.join(peer, envelope)
+
+    def unsubscribe(self, peer: Peer, name: str) -> None:
+        """End a subscription, if it exists."""
+        if topic := self._peers[peer].pop(name, None):
+            self._release(topic, peer)
+
+    def find(self, name: str, scope: Hashable = None) -> Topic | None:
+        """A running topic."""
+        return self._topics.get((name, scope))
+
+    def keeps_up(self, peer: Peer) -> bool:
+        """Close a client whose unsent data is over the limit; return whether it is still open."""
+        limit = self._ctx.config.send_buffer_bytes
+        if peer.is_open and peer.unsent() > limit:
+            detail = f"more than {limit} bytes were waiting to be read; reconnect and resume"
+            self.disconnect(peer, Problem(429, "SLOW_READER", detail))
+        return peer.is_open
+
+    def disconnect(self, peer: Peer, problem: Problem) -> None:
+        """Close a connection, giving the cause and where its gapless topics resume."""
+        if peer.is_native:
+            topics = self._peers[peer].items()
+            resume = {
+                name: str(topic.next_seq) for name, topic in topics if not topic.source.conflate
+            }
+            peer.send({"type": "closing", **problem.fields(), "resume": resume})
+        may_retry = problem.status in RETRIED
+        peer.close(
+            WSCloseCode.TRY_AGAIN_LATER if may_retry else WSCloseCode.POLICY_VIOLATION, problem.code
+        )
+
+    def disconnect_all(self) -> None:
+        """Close every connection because the service stops."""
+        for peer in self._peers:
+            self.disconnect(peer, Problem(503, "STOPPING", "the web service is stopping"))
+
+    def _start(self, source: Source) -> Topic:
+        if len(self._topics) >= self._ctx.config.topics:
+            detail = f"this server is at its limit of {self._ctx.config.topics} topics"
+            raise Problem(429, "TOO_MANY_TOPICS", detail)
+        owned = sum(topic.source.owner == source.owner for topic in self._topics.values())
+        if source.owner and owned >= OWNED_TOPICS_MAX:
+            detail = f"a caller has at most {OWNED_TOPICS_MAX} private or resumed subscriptions"
+            raise Problem(429, "TOO_MANY_TOPICS", detail)
+        topic = Topic(source, self._client(followers=source.scope is None), self.keeps_up)
+        self._topics[source.name, source.scope] = topic
+        self._tasks[topic] = self._ctx.spawn(self._run(topic))
+        return topic
+
+    def _client(self, *, followers: bool) -> AsyncClient:
+        load = Counter(topic.client for topic in self._topics.values())
+        clients = self._clients[followers]
+        if all(load[client] >= TOPICS_PER_CONNECTION for client in clients):
+            clients.append(self._ctx.connect(followers=followers))
+            self._ctx.cleanup.push_async_callback(clients[-1].close)
+        return min(clients, key=load.__getitem__)
+
+    async def _run(self, topic: Topic) -> None:
+        problem = await topic.run()
+        self._forget(topic)
+        for peer in topic.peers():
+            self.disconnect(peer, problem)
+
+    def _release(self, topic: Topic, peer: Peer) -> None:
+        topic.leave(peer)
+        topic.users -= 1
+        if not topic.users:
+            self._forget(topic)
+            self._tasks.pop(topic).cancel()
+
+    def _forget(self, topic: Topic) -> None:
+        key = (topic.source.name, topic.source.scope)
+        if self._topics.get(key) is topic:
+            del self._topics[key]
+
+    async def _beat(self) -> None:
+        while await self._has_peers.wait():
+            is_live = await self._monitor.is_live()
+            beat = frame(msgspec.json.encode({"type": "heartbeat", "live": is_live}))
+            for peer in self._peers:
+                if peer.is_native and not peer.unsent():
+                    peer.write(beat)
+            for topic in self._topics.values():
+                topic.catch_up()
+            if not self._peers:
+                self._has_peers.clear()
+            await asyncio.sleep(HEARTBEAT_S)

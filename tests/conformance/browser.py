@@ -1,0 +1,70 @@
+"""The console in Chromium, and axe's verdict on its accessibility."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+
+from playwright.async_api import async_playwright, expect
+
+from tests.conformance.judges import JUDGES, missing, program
+
+AXE = JUDGES / "node_modules/axe-core/axe.min.js"
+TIMEOUT_MS = 60_000
+FLAGS = (
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+)
+NETWORK_NOTICES = ("Failed to load resource", "WebSocket connection to")
+
+
+@asynccontextmanager
+async def console(url, token="", name="", **options):
+    """A Playwright page, signed in and showing page `name`. Script and CSP errors fail the test."""
+    chromium, errors = program("chromium"), []
+    expect.set_options(timeout=TIMEOUT_MS)
+
+    def on_console(message):
+        if message.type == "error" and not message.text.startswith(NETWORK_NOTICES):
+            errors.append(message.text)
+
+    async with async_playwright() as driver:
+        browser = await driver.chromium.launch(executable_path=chromium, args=FLAGS)
+        try:
+            page = await browser.new_page(
+                **{"viewport": {"width": 1440, "height": 860}, "locale": "en-US"} | options
+            )
+            page.set_default_timeout(TIMEOUT_MS)
+            page.on("console", on_console)
+            page.on("pageerror", lambda error: errors.append(error.stack or error.message))
+            await page.goto(f"{url}/#token={token}")
+            if name:
+                await page.locator(f"nav a[href='#/{name}']").click()
+            yield page
+        finally:
+            await browser.close()
+            assert not errors, errors
+
+
+async def check_accessible(page):
+    """Fail on any violation of axe's default rules."""
+    if not AXE.exists():
+        missing("axe-core is not installed: run make conformance")
+    if not await page.evaluate("'axe' in window"):
+        await page.evaluate(AXE.read_text())
+    result = await page.evaluate("axe.run({resultTypes: ['violations']}).then(r => r.violations)")
+    found = [
+        (rule["id"], node["html"], node["failureSummary"])
+        for rule in result
+        for node in rule["nodes"]
+    ]
+    assert not found, found
+
+
+def rows(page, label):
+    """The body rows of the table with this label."""
+    return page.get_by_role("table", name=label, exact=True).locator("tbody tr")

@@ -1,0 +1,81 @@
+"""The parts of the Binance dialect that ccxt does not use: signed queries and listen keys."""
+
+from __future__ import annotations
+
+import hmac
+import time
+
+import aiohttp
+import pytest
+
+from tests.web_rig import pick
+
+ORDER = "symbol=BTCUSD&side=BUY&type=LIMIT&timeInForce=GTC&quantity=0.5&price=60000"
+
+
+async def signed(client, method, path, query="", *, body="", age_ms=0, secret=None):
+    key, own_secret = client.token.split(":")
+    query += f"&recvWindow=60000&timestamp={int(time.time() * 1000) - age_ms}"
+    signature = hmac.digest(
+        (secret or own_secret).encode(), (query + body).encode(), "sha256"
+    ).hex()
+    url = f"/api/v3/{path}?{query}&signature={signature}"
+    response = await client.session.request(method, url, data=body, headers={"X-MBX-APIKEY": key})
+    return await response.json()
+
+
+async def test_signatures_cover_query_and_body(alice, bob):
+    placed = await signed(alice, "POST", "order", ORDER, body="newClientOrderId=a%2Fb")
+
+    assert pick(placed, "status origQty clientOrderId") == ["NEW", "0.5", "a/b"]
+    assert (await signed(alice, "POST", "order", ORDER, secret="wrong"))["code"] == -1022
+    assert (await signed(alice, "POST", "order", ORDER, age_ms=61_000))["code"] == -1021
+    assert (await signed(bob, "DELETE", "order", "symbol=BTCUSD&orderId=1"))["code"] == -2013
+    assert (await signed(alice, "DELETE", "order", "symbol=ABC&orderId=1"))["code"] == -2013
+    assert len(await signed(alice, "GET", "openOrders")) == 1
+    failed = await signed(alice, "POST", "order/cancelReplace", f"cancelOrderId=1&{ORDER}.001")
+    assert failed["code"] == -2021
+    assert "order 1 was canceled" in failed["msg"]
+
+
+async def test_a_listen_key_streams_until_it_is_deleted(alice, bob):
+    key = (await signed(alice, "POST", "userDataStream"))["listenKey"]
+    socket = await alice.socket(f"/stream?streams={key}/abc@kline_1s")
+    await socket.raw.send_json({"method": "LIST_SUBSCRIPTIONS", "id": 1})
+    assert (await socket.next())["result"] == [key, "abc@kline_1s"]
+
+    await bob.order("SELL", 5, 100)
+    await alice.order("BUY", 2, 100)
+
+    fill = kline = None
+    while not (fill and kline):
+        event = (await socket.next())["data"]
+        fill = event if event.get("x") == "TRADE" else fill
+        kline = event["k"] if event["e"] == "kline" and event["k"]["x"] else kline
+    assert pick(fill, "S X l L Z") == ["BUY", "FILLED", "2", "100", "200"]
+    assert pick(kline, "c v V") == ["100", "2", "2"]
+    assert (await signed(bob, "DELETE", "userDataStream", f"listenKey={key}"))["code"] == -1125
+    for method in ("PUT", "DELETE"):
+        assert await signed(alice, method, "userDataStream", f"listenKey={key}") == {}
+    _ = [message async for message in socket.raw]
+    assert socket.raw.closed
+    with pytest.raises(aiohttp.WSServerHandshakeError, match="400"):
+        await alice.socket(f"/ws/{key}")
+
+
+async def test_trade_lists_follow_busts_and_corrections(rig, alice, bob):
+    await bob.order("SELL", 50, 100)
+    for size in (1, 2, 3, 4):
+        await alice.order("BUY", size, 100)
+    await rig.admin.bust_trade(2, "error")
+    await rig.admin.correct_trade(3, "error", price=99 * 10**9)
+
+    for path in ("myTrades", "historicalTrades"):
+        for query, values in (
+            ("", ["100", "297", "400"]),
+            ("limit=1", ["400"]),
+            ("fromId=2&limit=1", ["297"]),
+        ):
+            assert [
+                row["quoteQty"] for row in await signed(alice, "GET", path, f"symbol=ABC&{query}")
+            ] == values
