@@ -15,6 +15,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
+from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 
@@ -239,6 +240,7 @@ def _decimal_marks(cells: Iterable[Cell]) -> str:
     return "".join({mark for found in readings if len(found) == 1 for mark in found})
 
 
+@lru_cache(maxsize=1024)
 def _number(text: str, marks: str, separator: str) -> Decimal:
     readings = _readings(text)
     if not readings:

@@ -92,7 +92,7 @@ def read_venue(path: Path) -> Source:
 
 def columns_of(descriptor: Any) -> dict[str, str]:
     """The kind of each spreadsheet column; a nested key is written `option.strike_price`."""
-    columns = {}
+    columns: dict[str, str] = {}
     for key, (one, kind) in keys_of(descriptor).items():
         if kind == "table" and not one.is_repeated:
             columns |= {f"{key}.{k}": v for k, v in columns_of(one.message_type).items()}
@@ -103,7 +103,7 @@ def columns_of(descriptor: Any) -> dict[str, str]:
 
 def as_cells(values: Values) -> Values:
     """An entry as the cells that `read_instruments` reads; a list is JSON."""
-    cells = {}
+    cells: Values = {}
     for key, value in values.items():
         if isinstance(value, dict):
             cells |= {f"{key}.{k}": v for k, v in value.items()}

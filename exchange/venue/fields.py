@@ -6,11 +6,10 @@ unit: `*_price` is a price, `*_qty` a quantity, and `*_ns` a duration whose key 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
 from decimal import Decimal
-from functools import cache
-from typing import Any
+from functools import cache, lru_cache
+from typing import Any, NamedTuple
 
 from google.protobuf.descriptor import FieldDescriptor as Field
 from google.protobuf.message import Message
@@ -45,8 +44,7 @@ class FieldError(ValueError):
         self.problems = problems
 
 
-@dataclass(frozen=True, slots=True)
-class Scale:
+class Scale(NamedTuple):
     """How an instrument's displayed numbers map to the API's integers."""
 
     qty_decimals: int = 0
@@ -143,9 +141,9 @@ def _set(message: Message, field: Any, kind: str, value: Any, scale: Scale) -> N
         elif kind == "time":
             target.FromNanoseconds(parse_moment(absolute(cell_text(item)), now_ns=0))
         elif field.is_repeated:
-            target.append(_parsed(field, kind, item, scale))
+            target.append(_parsed(field, kind, str(item).strip(), scale))
         else:
-            setattr(message, field.name, _parsed(field, kind, item, scale))
+            setattr(message, field.name, _parsed(field, kind, str(item).strip(), scale))
 
 
 def absolute(time: str) -> str:
@@ -160,8 +158,8 @@ def units(value: object, decimals: int) -> int:
     return scaled(str(value), decimals, "value", NOTIONAL_MAX)
 
 
-def _parsed(field: Any, kind: str, value: object, scale: Scale) -> object:
-    text = str(value).strip()
+@lru_cache(maxsize=1024)  # the rows of a table repeat most values
+def _parsed(field: Any, kind: str, text: str, scale: Scale) -> object:
     match kind:
         case "text":
             return text.upper() if field.name in _CODES else text
@@ -182,12 +180,12 @@ def _parsed(field: Any, kind: str, value: object, scale: Scale) -> object:
     return str(number) if kind == "notional" else number
 
 
-def dump(message: Message, scale: Scale = UNSCALED) -> Values:
+def dump(message: Message, scale: Scale = UNSCALED, only: Collection[str] = ()) -> Values:
     """The keys of a message that are set, as a file has them."""
     present, values = {field.name: value for field, value in message.ListFields()}, {}
     for key, (field, kind) in keys_of(message.DESCRIPTOR).items():
         value = present.get(field.name)
-        if value is None or (kind in NUMERIC and value == "0"):
+        if value is None or (only and key not in only) or (kind in NUMERIC and value == "0"):
             continue
         items = [
             _shown(field, kind, one, scale) for one in (value if field.is_repeated else [value])

@@ -57,7 +57,7 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
             raise FieldError({"currency": f"must be the underlying's, {underlying.currency}"})
     check(lambda: instrument_of(new, _DIRECTORY), entry)
     if old is None:
-        values = {key: value for key, value in dump(new, Scale.of(new)).items() if key in entry}
+        values = dump(new, Scale.of(new), only=entry)
         stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
         del values["symbol"]
         send = partial(changes.client.create_instrument, new)

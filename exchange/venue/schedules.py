@@ -81,7 +81,9 @@ def _plan_steps(
             raise FieldError({"symbols": "cannot be combined with asset_class"})
         named, kind = None, AssetClass[choose(entry.asset_class, AssetClass.__members__)]
     if named is None:
-        scope = [name for name, row in state.instruments.items() if kind in {None, row.asset_class}]
+        scope = [
+            name for name, row in state.instruments.items() if kind in {None, int(row.asset_class)}
+        ]
     else:
         scope = [existing("symbols", name.upper(), state.instruments) for name in named]
     scope = [

@@ -135,7 +135,7 @@ async def export(client: AsyncClient) -> Values:
         dump(row) | dump(state.member_limits.get(name, pb.MemberLimits()))
         for name, row in sorted(state.members.items())
     ]
-    accounts = {
+    accounts: dict[tuple[str, str], Values] = {
         key: {"member": row.member}
         | dump(row)
         | dump(state.account_limits.get(key, pb.AccountLimits()))

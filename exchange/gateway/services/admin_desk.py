@@ -16,7 +16,12 @@ from exchange.errors import ClientFault, InvariantViolation
 from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.translate.admin_outcome import AdminOutcome, read_outcome, refusal
+from exchange.gateway.translate.admin_outcome import (
+    AdminOutcome,
+    raise_if_refused,
+    read_outcome,
+    refusal,
+)
 from exchange.gateway.translate.field_checks import identifier
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.unknown_id import named_refusal
@@ -77,6 +82,10 @@ class AdminDesk:
     async def answer(self, command: Command, response: type[A]) -> A:
         """As `carry_out`, the response alone."""
         return (await self.carry_out(command, response))[0]
+
+    async def submit(self, command: Command) -> None:
+        """Log a command without decoding its effects. Raises ClientFault if it was refused."""
+        raise_if_refused(await self._core.submit(encode_command(command), 1))
 
     async def carry_out(
         self, command: Command, response: type[A], *, validate_only: bool = False

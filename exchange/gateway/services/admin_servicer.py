@@ -59,9 +59,7 @@ class AdminServicer(AuctionControl):
             try:
                 by = self._desk.signature(call, one.request_id)
                 new = to.instrument_of(one.instrument, self._core.directory)
-                await self._desk.answer(
-                    CreateInstrument(**by, instrument=new), pb.CreateInstrumentResponse
-                )
+                await self._desk.submit(CreateInstrument(**by, instrument=new))
             except ClientFault as fault:
                 return pb.RefusedInstrument(
                     symbol=one.instrument.symbol, reason=fault.reason, text=fault.message
