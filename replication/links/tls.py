@@ -429,7 +429,7 @@ def _first_frame(channel: Channel, reader: FrameReader, deadline: float, *kinds:
             return body
 
 
-def _welcomed(channel: Channel, reader: FrameReader, deadline: float, peer: str) -> bytes:
+def _welcomed(channel: Channel, reader: FrameReader, deadline: float, peer: str) -> int:
     try:
         welcome = unpack_welcome(_first_frame(channel, reader, deadline, WELCOME))
     except Refused as refused:

@@ -14,13 +14,19 @@ import pytest
 from chaos.checks.journal_reader import entries
 from cli.local.cluster_files import read_nodes
 from exchange.client import AsyncClient
-from exchange.config.node_config import EncryptionConfig, NodeConfig
+from exchange.config.node_config import (
+    EncryptionConfig,
+    NodeConfig,
+    RetentionConfig,
+    SnapshotConfig,
+)
 from exchange.model.codec import decode_entry_head
 from exchange.node.backup.layout import Backup
 from exchange.node.backup.restore import restore_point
+from exchange.node.market import pruner
 from storage.encryption.master_key import FileKey
 from tests.cli.conftest import run
-from tests.e2e.checked_load import check, exctl, load, progress
+from tests.e2e.checked_load import check, eventually, exctl, load, progress
 from tests.e2e.cluster_rig import clustered
 from tests.node_rig import STOCK, running, send, trade
 
@@ -173,3 +179,17 @@ async def test_a_loaded_standby_restores_as_a_node_and_as_a_cluster(tmp_path):
     async with running(settings(tmp_path / "one")) as node:
         digest = await node.core.digest()
     check(tmp_path / "one", digest, before)
+
+
+@pytest.mark.slow
+async def test_a_backup_is_whole_while_the_node_snapshots_and_prunes(tmp_path, monkeypatch):
+    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.02)
+    busy = {"retention": RetentionConfig(bytes=1), "snapshots": SnapshotConfig(20, keep=2)}
+    async with running(settings(tmp_path / "data", **busy)) as node, load(node.endpoint) as history:
+        await eventually(lambda: node.core.first_seq > 1)
+        before = history.since(0)
+        await exctl("backup", "create", tmp_path / "backup", "--data", tmp_path / "data")
+    offline("backup", "restore", tmp_path / "backup", "--data", tmp_path / "new")
+    async with running(settings(tmp_path / "new")) as node:
+        digest = await node.core.digest()
+    check(tmp_path / "new", digest, before)

@@ -26,6 +26,7 @@ RESTORED_CONFIG: Final = "services.toml.restored"
 SET_ASIDE: Final = "services.at-backup"
 """Where service state goes that is newer than the restore point."""
 
+_LISTINGS_MAX: Final = 20
 _SQLITE: Final = b"SQLite format 3\0"
 _TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".pid", ".copy")
 _POSITIONS: Final = ("checkpoint", ".sqlite", ".sqlite3", ".db", ".json")
@@ -45,7 +46,7 @@ def read_tree(name: str, root: Path) -> Iterator[NamedContent]:
     are never older than the position that refers to them.
     """
     for positions in (True, False):
-        for path in _files(root):
+        for path in _settled_files(root):
             if path.name.endswith(_POSITIONS) == positions:
                 try:
                     file = path.open("rb")
@@ -76,6 +77,16 @@ def restore_files(backup: Backup, root: Path, secrets_key: Path, *, is_rewound: 
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_durably(path, backup.content(stored))
         path.chmod(0o600)
+
+
+def _settled_files(root: Path) -> list[Path]:
+    """The files of one moment: a single listing could show a new file and miss an earlier one."""
+    found = _files(root)
+    for _ in range(_LISTINGS_MAX):
+        before, found = found, _files(root)
+        if found == before:
+            return found
+    raise BackupError(f"files appear in {root} faster than it can be listed; try again")
 
 
 def _files(root: Path) -> list[Path]:
