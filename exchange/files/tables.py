@@ -41,6 +41,7 @@ _NUMBERS = {
     )
     for mark, group in (".,", ",.")
 }
+_TOTALS = frozenset({"total", "totals", "grandtotal", "sum", "summe", "gesamt"})
 _TYPOGRAPHY = str.maketrans("\u00a0\u202f\u2009\u2019\u2212", "   '-")
 
 
@@ -98,7 +99,7 @@ def read_table(
             raise ValueError(f"has more than {ROWS_MAX:,} rows; split it")
         start = _header_row(grid, names)[1]
         header = _header(grid[start] if grid else [], start + 1, names, required)
-    except (ValueError, csv.Error) as error:
+    except ValueError as error:
         raise OperatorFault(f"{path}: {error}") from error
     body = grid[start + 1 :]
     numeric = (c for row in body for i, c in enumerate(row) if header.get(i) in numbers)
@@ -124,7 +125,18 @@ def read_table(
         table.errors.extend(f"row {number}, column {name}: {why}" for name, why in problems.items())
         if problems.keys().isdisjoint(required):
             table.rows.append(row)
+    if _ends_with_totals(table.rows, numbers):
+        table.errors.append(f"row {table.rows.pop().number}: is a row of totals; remove it")
     return table
+
+
+def _ends_with_totals(rows: Sequence[Row], numbers: Collection[str]) -> bool:
+    last = rows[-1].cells if rows[1:] else {}
+    return any(folded(text) in _TOTALS for text in last.values()) and any(
+        Decimal(text) == sum(Decimal(row.cells.get(name, 0)) for row in rows[:-1])
+        for name, text in last.items()
+        if name in numbers
+    )
 
 
 def refuse(path: Path | str, errors: Sequence[str]) -> None:
@@ -141,12 +153,17 @@ def _csv(raw: bytes, names: Collection[str]) -> tuple[Grid, str]:
     if "\0" in text:
         raise ValueError("is neither CSV nor xlsx; save it as one of them")
 
-    def rows(separator: str, limit: int) -> Grid:
-        reader = csv.reader(io.StringIO(text), delimiter=separator, skipinitialspace=True)
-        return [[_cell(cell) for cell in row] for row in islice(reader, limit)]
+    def rows(separator: str, limit: int, *, strict: bool = False) -> Grid:
+        reader = csv.reader(
+            io.StringIO(text), delimiter=separator, skipinitialspace=True, strict=strict
+        )
+        try:
+            return [[_cell(cell) for cell in row] for row in islice(reader, limit)]
+        except csv.Error as error:
+            raise ValueError(f"line {reader.line_num}: {error}; check the quotes") from error
 
     best = max(",;\t|", key=lambda one: _header_row(rows(one, TITLE_ROWS_MAX), names)[0])
-    return rows(best, ROWS_MAX + 1), best
+    return rows(best, ROWS_MAX + 1, strict=True), best
 
 
 def _worksheet(raw: bytes, names: Collection[str], wanted: str | None) -> Grid:
@@ -214,7 +231,7 @@ def _header(
         where = f"row {number}, column {index + 1}"
         if cell and name is None:
             hint = suggestion(cell, known) or f"; the columns are {', '.join(known)}"
-            raise ValueError(f"{where}: unknown header {cell!r}{hint}")
+            raise ValueError(f"{where}: unknown header {cell!r} (--ignore-column skips it){hint}")
         if name and name in header.values():
             raise ValueError(f"{where}: {name} appears twice")
         if name is not None:

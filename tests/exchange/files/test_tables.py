@@ -57,6 +57,7 @@ def test_each_bad_cell_is_named(read):
         ("symbol,tik size", "did you mean tick_size"),
         ("symbol,Symbol", "appears twice"),
         ("", "no header row"),
+        ('symbol\n"A\nB', "check the quotes"),
         (b"PK\x03\x04broken", "not a readable xlsx"),
         (b"\xd0\xcf\x11\xe0\0", "neither CSV nor xlsx"),
     ],
@@ -87,3 +88,9 @@ def test_a_formula_is_written_as_text_and_read_back(read):
     line = csv_line(["=1+1", "-2.5"])
     assert line == "'=1+1,-2.5"
     assert read(f"symbol,tick_size\n{line}").rows[0].cells["symbol"] == "=1+1"
+
+
+def test_a_row_of_totals_is_not_data(read):
+    text = "symbol,tick_size\nA,1\nB,2\nTotal,"
+    assert read(text + "3").errors == ["row 4: is a row of totals; remove it"]
+    assert len(read(text + "1").rows) == 3
