@@ -6,11 +6,13 @@ import asyncio
 import hashlib
 from contextlib import AsyncExitStack, asynccontextmanager
 
+import pytest
 from msgspec.structs import replace
 
 from cli.local.demo_setup import set_up
-from exchange.client import AsyncClient
+from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
+from exchange.errors import ClientFault
 from exchange.node.composition import Node
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.host import ServiceHost
@@ -30,6 +32,13 @@ async def eventually(condition):
             if result := await result if asyncio.iscoroutine(result) else result:
                 return result
             await asyncio.sleep(0.02)
+
+
+async def refusal(call):
+    """The reason with which an awaitable fails."""
+    with pytest.raises((ClientError, ClientFault)) as caught:
+        await call
+    return caught.value.reason
 
 
 class Venue:

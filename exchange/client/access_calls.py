@@ -1,4 +1,4 @@
-"""API keys and users."""
+"""API keys, users, approvals and the KYC policy."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, cast
 
 from exchange.api.v1 import access_service_pb2 as pb
+from exchange.api.v1 import policy_service_pb2 as policy
 from exchange.api.v1.access_service_pb2_grpc import AccessServiceStub
+from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub, ApprovalServiceStub
 from exchange.client.caller import Caller
 
 if TYPE_CHECKING:
@@ -96,3 +98,33 @@ class AccessCalls(Caller):
         """The users that the caller may see."""
         request = pb.ListUsersRequest(member=member)
         return await self._pages(self._access.ListUsers, request, lambda page: page.users)
+
+    async def invite_user(self, name: str) -> str:
+        """A one-time token with which a user sets up, or resets, their sign-in."""
+        request = pb.InviteUserRequest(user=name)
+        return (await self._command(self._access.InviteUser, request, name))[0].invitation
+
+    async def require_approval(self, kinds: Sequence[str]) -> None:
+        """Set which of busts, cash and roles need a second person."""
+        request = policy.SetApprovalPolicyRequest(request_id=uuid.uuid4().hex, kinds=kinds)
+        method = self._route.stub(ApprovalServiceStub).SetApprovalPolicy
+        await self._command(method, request, request.request_id)
+
+    async def list_approvals(self, *, decided: bool = False) -> policy.ListApprovalsResponse:
+        """The policy and the held requests; with `decided`, also the closed ones."""
+        method = self._route.stub(ApprovalServiceStub).ListApprovals
+        found = await self._whole(method, policy.ListApprovalsRequest(all=decided))
+        return cast("policy.ListApprovalsResponse", found)
+
+    async def decide_approval(self, approval_id: str, *, approve: bool) -> policy.Approval:
+        """Approve another person's request, which carries it out, or reject it."""
+        request = policy.DecideApprovalRequest(id=approval_id, approve=approve)
+        method = self._route.stub(ApprovalServiceStub).DecideApproval
+        return cast(
+            "policy.Approval", (await self._command(method, request, approval_id))[0].approval
+        )
+
+    async def require_kyc(self, *, required: bool = True) -> None:
+        """Choose whether accounts created from now on wait for a KYC review."""
+        method = self._route.stub(AccountGateServiceStub).SetKycPolicy
+        await self._command(method, policy.SetKycPolicyRequest(required=required), "kyc")

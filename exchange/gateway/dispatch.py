@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from typing import Any, NamedTuple
 
@@ -36,6 +36,7 @@ from exchange.gateway.access.principal import NOBODY
 from exchange.gateway.access.rpc_rules import permission_of
 from exchange.gateway.call import Call
 from exchange.gateway.metrics import CallMetrics, MethodMetrics
+from exchange.gateway.policies import Policy
 from exchange.gateway.session.request_stream import RequestStream
 from exchange.gateway.shutdown import Shutdown
 from exchange.gateway.translate.field_checks import (
@@ -120,10 +121,12 @@ class Dispatcher:
         *,
         for_operators: bool = False,
         guard: Callable[[], None] = lambda: None,
+        policies: Sequence[Policy] = (),
     ) -> None:
         """Serve all RPCs of a service, each bound to the servicer's method of the same name.
 
-        `guard` is called before each; what it raises is the answer.
+        `guard` is called before each; what it raises is the answer. The last of `policies` is
+        the first to see a request.
         """
         handlers: dict[str, grpc.RpcMethodHandler[Any, Any]] = {}
         for method in service.methods:
@@ -139,9 +142,10 @@ class Dispatcher:
                 guard,
                 permission_of(method),
             )
-            handlers[method.name] = self._bind(
-                rpc, _kind_of(method), getattr(servicer, method.name)
-            )
+            behaviour = getattr(servicer, method.name)
+            for policy in policies:
+                behaviour = policy(method, behaviour)
+            handlers[method.name] = self._bind(rpc, _kind_of(method), behaviour)
         generic = grpc.method_handlers_generic_handler(service.full_name, handlers)
         server.add_generic_rpc_handlers((generic,))
         # A registered method has a queue of its own in gRPC: a flood keeps nobody from the others.

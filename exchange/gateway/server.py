@@ -27,6 +27,7 @@ from exchange.api.v1 import (
     ledger_service_pb2,
     market_data_service_pb2,
     order_service_pb2,
+    policy_service_pb2,
     record_service_pb2,
     reference_data_service_pb2,
     risk_service_pb2,
@@ -43,6 +44,10 @@ from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.dispatch import Dispatcher
 from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import call_metrics
+from exchange.gateway.policies import Policy
+from exchange.gateway.policies.account_scope import AccountScope
+from exchange.gateway.policies.approvals import Approvals
+from exchange.gateway.policies.kyc_gate import KycGate
 from exchange.gateway.ports import Core, StatusCore
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.services.access_servicer import AccessServicer
@@ -98,6 +103,7 @@ MARKET_MODULES: tuple[Any, ...] = (
     market_data_service_pb2,
     reference_data_service_pb2,
     access_service_pb2,
+    policy_service_pb2,
     admin_service_pb2,
     runtime_service_pb2,
     risk_service_pb2,
@@ -186,9 +192,13 @@ class GatewayServer:
         status = ClusterServicer(core, authenticator.mode, cluster)
         self._services: tuple[Bound, ...] = (_status_service(status),)
         self._market = None if only_status else cast("Core", core)
+        policies: tuple[Policy, ...] = ()
         if self._market is not None:
             self._services += _market_services(self._market, self._codec, config, heartbeat_s)
             self._services += _access_services(self._market, self._credentials, heartbeat_s)
+            gate, approvals = KycGate(self._market), Approvals(self._market)
+            policies = gate, approvals, AccountScope()
+            self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
         else:
             self._services += _refused_services()
         for bound in self._services:
@@ -198,6 +208,7 @@ class GatewayServer:
                 bound.servicer,
                 for_operators=bound.for_operators,
                 guard=_open if bound.audience is Audience.ANYONE else core.refuse_reads,
+                policies=policies,
             )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         if config.reflection:
@@ -325,6 +336,13 @@ def _access_services(core: Core, credentials: Credentials, heartbeat_s: float) -
         Bound(_service(access_service_pb2, "AccessService"), access, trading, for_operators=True),
         Bound(_service(runtime_service_pb2, "EventService"), events, reading),
         Bound(_service(runtime_service_pb2, "RuntimeService"), runtime, reading),
+    )
+
+
+def _policy_services(**servicers: object) -> tuple[Bound, ...]:
+    return tuple(
+        Bound(_service(policy_service_pb2, name), servicer, Audience.TRADING, for_operators=True)
+        for name, servicer in servicers.items()
     )
 
 

@@ -12,6 +12,7 @@ from cli.framework.verb import App, Verb, noun, with_app, yes_option
 if TYPE_CHECKING:
     from cli.framework.output import Columns
     from exchange.api.v1.access_service_pb2 import User
+    from exchange.client import AsyncClient
 
 user = noun("user", "Users and their roles.")
 
@@ -120,6 +121,47 @@ def remove(app: App, name: str, yes: bool) -> None:
     confirm(f"this removes user {name} with all keys and sessions", name, yes=yes)
     app.run(lambda client: client.delete_user(name))
     app.output.record({"removed": name}, {"removed": name})
+
+
+@user.command("invite", cls=Verb)
+@click.argument("name")
+@with_app
+def invite(app: App, name: str) -> None:
+    """Print a link with which a user sets up password and TOTP, or single sign-on.
+
+    It works once, within three days. Use it also when a password or device is lost.
+
+    \b
+    Examples:
+      exctl user invite rita
+    """
+    services = app.run(lambda client: client.services())
+    urls = [one.endpoints["http"] for one in services if "http" in one.endpoints]
+    token = app.run(lambda client: client.invite_user(name))
+    link = f"{urls[0] if urls else 'CONSOLE_URL'}/#invitation={token}"
+    app.output.record({"invitation": token, "link": link}, {"link": link})
+
+
+@user.command("sign-out", cls=Verb)
+@click.argument("name")
+@with_app
+def sign_out(app: App, name: str) -> None:
+    """End all sign-in sessions of a user. API keys stay valid.
+
+    \b
+    Examples:
+      exctl user sign-out rita
+    """
+    from exchange.api.v1.identity_service_pb2 import SignOutRequest
+    from exchange.api.v1.identity_service_pb2_grpc import SignInServiceStub
+
+    async def work(client: AsyncClient) -> None:
+        await (await client.service("identity", SignInServiceStub)).SignOut(
+            SignOutRequest(user=name)
+        )
+
+    app.run(work)
+    app.output.record({"signed_out": name}, {"signed out": name})
 
 
 @user.command("whoami", cls=Verb)

@@ -5,16 +5,19 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import click
 
+from cli.commands.operations.service import show_services
 from cli.framework import exit_codes
-from cli.framework.output import warn
+from cli.framework.output import TABLE, warn
 from cli.framework.params import Seconds
 from cli.framework.verb import App, Verb, code_of, tell, with_app
 
 if TYPE_CHECKING:
+    from exchange.api.v1.runtime_service_pb2 import ServiceStatus
     from exchange.client.cluster_view import ClusterView
     from exchange.client.messages import NodeStatus, Register
 
@@ -40,14 +43,18 @@ CELLS: dict[str, Callable[[NodeStatus], object]] = {
     "endpoint": lambda node: node.endpoint,
     "pid": lambda node: node.pid or None,
     "healthy": lambda node: "yes" if node.healthy else "NO",
-    "epoch": lambda node: node.epoch if node.pid else None,
+    "epoch": lambda node: node.epoch if node.pid or node.version else None,
     "durable": lambda node: node.durable_seq or None,
-    "lag ms": lambda node: round(node.lag_ms, 1) if node.pid and node.durable_seq else None,
+    "lag ms": lambda node: (
+        round(node.lag_ms, 1) if (node.pid or node.version) and node.durable_seq else None
+    ),
     "in sync": lambda node: "yes" if node.in_sync else "",
     "committed": _own(lambda node: node.committed_seq or None),
     "applied": lambda node: node.applied_seq or None,
     "digest": lambda node: node.digest[:DIGEST_CHARS],
-    "behind": lambda node: node.lag_entries if node.pid and node.durable_seq else None,
+    "behind": lambda node: (
+        node.lag_entries if (node.pid or node.version) and node.durable_seq else None
+    ),
     "memory": _own(lambda node: f"{node.memory_bytes // MIB} MiB"),
     "queued": _own(lambda node: f"{node.queued_bytes // KIB} KiB"),
     "disk free": _own(lambda node: f"{node.disk_free_bytes / GIB:.1f} GiB"),
@@ -127,6 +134,7 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         return _tell_errors(view)
     for endpoint in view.errors:
         warn(f"no answer from {endpoint}")
+    services = app.drive(lambda: _services(app, view))
     if app.output.is_table:
         columns = SINGLE if view.register is None else CLUSTER
         shown = [name for name, is_wide in columns.items() if wide or not is_wide]
@@ -141,12 +149,31 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         for node in view.nodes:
             for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
                 app.output.note(f"alarm on {node.name}: {alarm}")
+        if services and app.output.form == TABLE:
+            click.echo()
+            show_services(app, services, wide=wide)
     else:
         told = as_dict(view.newest)
         told["nodes"] = [as_dict(node) for node in view.nodes]
+        told["services"] = [as_dict(service) for service in services]
         told["unreachable"] = sorted(view.errors)
         app.output.record(told, {})
     return exit_codes.OK if view.is_healthy else exit_codes.UNHEALTHY
+
+
+async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
+    """The registry of the first serving data node. Nodes of release 0.1.0 have none."""
+    from cli.inspection.cluster_view import ASK_S
+    from exchange.client import ClientError
+    from exchange.client.endpoints import parse_endpoints
+
+    asked = [one for one in parse_endpoints(app.connection.endpoints) if one not in view.errors]
+    for endpoint, answer in zip(asked, view.answers, strict=False):
+        if answer.nodes[0].may_serve or answer.nodes[0].role in {"standby", "dr"}:
+            async with app.connection.client(endpoint=endpoint, timeout_s=ASK_S) as client:
+                with suppress(ClientError):
+                    return await client.services()
+    return []
 
 
 def register_cells(register: Register) -> dict[str, object]:

@@ -231,3 +231,19 @@ class User(_message.Message):
     account: str
     disabled: bool
     def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., disabled: _Optional[bool] = ...) -> None: ...
+
+class InviteUserRequest(_message.Message):
+    __slots__ = ("request_id", "user")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    user: str
+    def __init__(self, request_id: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
+
+class InviteUserResponse(_message.Message):
+    __slots__ = ("header", "invitation")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    INVITATION_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    invitation: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., invitation: _Optional[str] = ...) -> None: ...

@@ -75,6 +75,11 @@ class AccessServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserResponse.FromString,
                 _registered_method=True)
+        self.InviteUser = channel.unary_unary(
+                '/exchange.api.v1.AccessService/InviteUser',
+                request_serializer=exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserResponse.FromString,
+                _registered_method=True)
         self.ListUsers = channel.unary_unary(
                 '/exchange.api.v1.AccessService/ListUsers',
                 request_serializer=exchange_dot_api_dot_v1_dot_access__service__pb2.ListUsersRequest.SerializeToString,
@@ -142,6 +147,13 @@ class AccessServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def InviteUser(self, request, context):
+        """Issues a one-time token with which a user sets up, or resets, their sign-in. Valid for 3 days.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ListUsers(self, request, context):
         """Lists the users that the caller may see.
         """
@@ -191,6 +203,11 @@ def add_AccessServiceServicer_to_server(servicer, server):
                     servicer.DeleteUser,
                     request_deserializer=exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserResponse.SerializeToString,
+            ),
+            'InviteUser': grpc.unary_unary_rpc_method_handler(
+                    servicer.InviteUser,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserResponse.SerializeToString,
             ),
             'ListUsers': grpc.unary_unary_rpc_method_handler(
                     servicer.ListUsers,
@@ -415,6 +432,33 @@ class AccessService:
             '/exchange.api.v1.AccessService/DeleteUser',
             exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_access__service__pb2.DeleteUserResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def InviteUser(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.AccessService/InviteUser',
+            exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_access__service__pb2.InviteUserResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -49,6 +49,8 @@ class AccessServiceStub:
     """Changes a user and ends sessions opened with the old rights."""
     DeleteUser: _grpc.UnaryUnaryMultiCallable[_access_service_pb2.DeleteUserRequest, _access_service_pb2.DeleteUserResponse]
     """Removes a user, which invalidates their keys and sessions."""
+    InviteUser: _grpc.UnaryUnaryMultiCallable[_access_service_pb2.InviteUserRequest, _access_service_pb2.InviteUserResponse]
+    """Issues a one-time token with which a user sets up, or resets, their sign-in. Valid for 3 days."""
     ListUsers: _grpc.UnaryUnaryMultiCallable[_access_service_pb2.ListUsersRequest, _access_service_pb2.ListUsersResponse]
     """Lists the users that the caller may see."""
 
@@ -73,6 +75,8 @@ class AccessServiceAsyncStub(AccessServiceStub):
     """Changes a user and ends sessions opened with the old rights."""
     DeleteUser: _aio.UnaryUnaryMultiCallable[_access_service_pb2.DeleteUserRequest, _access_service_pb2.DeleteUserResponse]  # type: ignore[assignment]
     """Removes a user, which invalidates their keys and sessions."""
+    InviteUser: _aio.UnaryUnaryMultiCallable[_access_service_pb2.InviteUserRequest, _access_service_pb2.InviteUserResponse]  # type: ignore[assignment]
+    """Issues a one-time token with which a user sets up, or resets, their sign-in. Valid for 3 days."""
     ListUsers: _aio.UnaryUnaryMultiCallable[_access_service_pb2.ListUsersRequest, _access_service_pb2.ListUsersResponse]  # type: ignore[assignment]
     """Lists the users that the caller may see."""
 
@@ -142,6 +146,14 @@ class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_access_service_pb2.DeleteUserResponse, _abc.Awaitable[_access_service_pb2.DeleteUserResponse]]:
         """Removes a user, which invalidates their keys and sessions."""
+
+    @_abc_1.abstractmethod
+    def InviteUser(
+        self,
+        request: _access_service_pb2.InviteUserRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_access_service_pb2.InviteUserResponse, _abc.Awaitable[_access_service_pb2.InviteUserResponse]]:
+        """Issues a one-time token with which a user sets up, or resets, their sign-in. Valid for 3 days."""
 
     @_abc_1.abstractmethod
     def ListUsers(

@@ -20,6 +20,7 @@ from exchange.gateway.access.permissions import MEMBER_ROLES
 from exchange.gateway.access.principal import ALL_SCOPES, Principal
 
 USERS, KEYS, SESSIONS = "auth.user", "auth.key", "auth.session"
+INVITATIONS, APPROVALS, POLICIES = "auth.invitation", "auth.approval", "auth.policy"
 LEASES, CONSUMERS = "runtime.lease", "runtime.consumer"
 KEY_PREFIX, SESSION_PREFIX, TOKEN_FILE_PREFIX = "LK", "LS", "file-"
 _CREDENTIAL_ID = re.compile(r"L[KS][0-9a-f]{22}")
@@ -36,7 +37,7 @@ class User(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Credential(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An API key or a session. Its owner is a member, an operator or a user; times are Unix s."""
+    """An API key, session or invitation of a member, operator or user. Times are Unix seconds."""
 
     sha256: str
     created: float
@@ -50,6 +51,15 @@ class Credential(msgspec.Struct, frozen=True, omit_defaults=True):
     label: str = ""
     sealed_secret: bytes = b""
     revoked: bool = False
+    previous_sha256: str = ""
+    previous_expires: float = 0
+
+    def matches(self, secret: str) -> bool:
+        """Whether this is its secret, or the one that a refresh has just replaced."""
+        given = hash_secret(secret)
+        return hmac.compare_digest(self.sha256, given) or (
+            hmac.compare_digest(self.previous_sha256, given) and time.time() < self.previous_expires
+        )
 
 
 def hash_secret(secret: str) -> str:
@@ -72,6 +82,13 @@ class Identities:
         """The user of that name."""
         return self.records.decoded(USERS, name, User)
 
+    def active_user(self, name: str, uid: str) -> User:
+        """The user to whom a credential was issued, if they still have access."""
+        user = self.user(name)
+        if user is None or user.uid != uid or user.disabled:
+            raise invalid_token(f"user {name} is disabled or has been removed")
+        return user
+
     def credential(self, key: str) -> Credential | None:
         """The API key or session with that id, valid or not."""
         records = self.records
@@ -86,7 +103,7 @@ class Identities:
         """Whether ID:SECRET has the right secret, whatever else restricts it."""
         key, _, secret = token.partition(":")
         found = self.credential(key)
-        return found is not None and hmac.compare_digest(found.sha256, hash_secret(secret))
+        return found is not None and found.matches(secret)
 
     def verify(self, token: str, address: str) -> Principal:
         """The owner of ID:SECRET, calling from an IP address."""
@@ -105,9 +122,7 @@ class Identities:
             raise invalid_token(f"address {address!r} is not on the allow-list of key {key}")
         member, operator, role, account = found.member, found.operator, "", ""
         if found.user:
-            user = self.user(found.user)
-            if user is None or user.uid != found.uid or user.disabled:
-                raise invalid_token(f"user {found.user} is disabled or has been removed")
+            user = self.active_user(found.user, found.uid)
             member, role, account = user.member, user.role, user.account
             operator = "" if role in MEMBER_ROLES else found.user
         return Principal(member, operator, found.user, role, account, found.scopes, key, address)

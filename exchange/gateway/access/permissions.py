@@ -38,6 +38,7 @@ class Permission(StrEnum):
     CLEARING = auto()
     COMPLIANCE_READ = auto()
     COMPLIANCE = auto()
+    KYC_SUBMIT = auto()
     AUDIT_READ = auto()
     EVENTS_READ = auto()
     USER_READ = auto()
@@ -68,11 +69,12 @@ GRANTS: dict[Permission, tuple[str, set[str]]] = {
     Permission.CLEARING: (OPERATE, {*_ADMINS, RISK}),
     Permission.COMPLIANCE_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR}),
     Permission.COMPLIANCE: (OPERATE, {*_ADMINS, COMPLIANCE}),
+    Permission.KYC_SUBMIT: (OPERATE, {*_ADMINS, COMPLIANCE, BROKER, INVESTOR}),
     Permission.AUDIT_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR}),
     Permission.EVENTS_READ: (READ, {*_ADMINS, AUDITOR}),
     Permission.USER_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR, BROKER}),
     Permission.USER_ADMIN: (OPERATE, {*_ADMINS, BROKER}),
-    Permission.APPROVE: (OPERATE, {*_ADMINS, MARKET_OPERATOR, RISK, BROKER}),
+    Permission.APPROVE: (OPERATE, {*_ADMINS, MARKET_OPERATOR, RISK}),
     Permission.CLUSTER_ADMIN: (OPERATE, _ADMINS),
     Permission.SERVICE: (OPERATE, {OPERATOR, SERVICE}),
 }

@@ -11,7 +11,11 @@ RULES: dict[str, dict[P, str]] = {
         P.SIGNED_IN: "GetCaller ListApiKeys",
         P.OWN_CREDENTIALS: "CreateApiKey RotateApiKey RevokeApiKey",
         P.USER_READ: "ListUsers",
-        P.USER_ADMIN: "CreateUser UpdateUser DeleteUser",
+        P.USER_ADMIN: "CreateUser UpdateUser DeleteUser InviteUser",
+    },
+    "AccountGateService": {
+        P.COMPLIANCE: "SetKycPolicy",
+        P.SERVICE: "SetKycStatus",
     },
     "AdminService": {
         P.VENUE_READ: "ListMembers ListAccounts ListKillSwitches GetTradingState",
@@ -20,6 +24,11 @@ RULES: dict[str, dict[P, str]] = {
         "CloseSession SetPhase SetTradingRules SetSchedule SetDayEnds SetIndex "
         "BatchCreateInstruments",
         P.HALT: "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch CancelAllOrders",
+    },
+    "ApprovalService": {
+        P.VENUE_READ: "ListApprovals",
+        P.APPROVE: "DecideApproval",
+        P.CLUSTER_ADMIN: "SetApprovalPolicy",
     },
     "AssetService": {
         P.FUNDS: "Transfer SetWithdrawalHold",
@@ -46,6 +55,13 @@ RULES: dict[str, dict[P, str]] = {
         P.VENUE_READ: "ListFixSessions GetFixLog",
         P.MEMBER_ADMIN: "ResetFixSession DisconnectFixSession",
     },
+    "KycService": {
+        P.PUBLIC: "ApplyProviderResult",
+        P.ACCOUNT_READ: "GetKycStatus",
+        P.KYC_SUBMIT: "SubmitProfile",
+        P.COMPLIANCE_READ: "ListReviews ListAmlAlerts ScreenName",
+        P.COMPLIANCE: "DecideReview EraseProfile ImportSanctions CloseAmlAlert",
+    },
     "LedgerService": {
         P.ACCOUNT_READ: "ListLedgerEntries GetLedgerBalances",
     },
@@ -67,7 +83,7 @@ RULES: dict[str, dict[P, str]] = {
     },
     "RecordService": {
         P.EVENTS_READ: "GetRecord ListRecords",
-        P.SERVICE: "PutRecord DeleteRecord",
+        P.CLUSTER_ADMIN: "PutRecord DeleteRecord",
     },
     "ReferenceDataService": {
         P.PUBLIC: "GetInstrument ListInstruments",
@@ -84,6 +100,11 @@ RULES: dict[str, dict[P, str]] = {
     "RuntimeService": {
         P.PUBLIC: "ListServices",
         P.SERVICE: "Heartbeat HoldLease ReportAccessEvents VerifySignature",
+    },
+    "SignInService": {
+        P.PUBLIC: "GetSignInMethods BeginEnrolment Enrol SignIn BeginOidc FinishOidc "
+        "ExchangeToken RefreshSession",
+        P.SIGNED_IN: "SignOut",
     },
 }
 

@@ -33,7 +33,7 @@ from exchange.gateway.access.principal import ALL_SCOPES, Principal
 from exchange.gateway.access.sealed_secrets import SecretBox
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.record_writer import write_record
+from exchange.gateway.services.managed_records import record_page, write_record
 from exchange.gateway.services.user_servicer import UserServicer, check_name, derived_id, manages
 from exchange.gateway.translate.field_checks import fault
 from exchange.gateway.translate.header import response_header
@@ -130,7 +130,7 @@ class AccessServicer(UserServicer):
             is_wanted = (is_own or is_visible) and request.member in {"", owner.member}
             return self._message(key, found) if is_wanted else None
 
-        keys, token = await self._page(KEYS, request, row)
+        keys, token = await record_page(self._core, KEYS, request, row)
         header = response_header(self._core)
         return pb.ListApiKeysResponse(header=header, api_keys=keys, next_page_token=token)
 
@@ -144,6 +144,7 @@ class AccessServicer(UserServicer):
             if again != first or wanted.created - first.created > RETRY_S:
                 raise ClientFault("ALREADY_EXISTS", f"request id {request_id!r} made key {key}")
             wanted = first
+        self._count_creation(call.principal)
         sealed = self._secret_box.seal(secret, key)
         made = replace(wanted, sha256=hash_secret(secret), sealed_secret=sealed)
         await write_record(self._core, call, KEYS, key, made)

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.errors import ClientFault
+from exchange.gateway.access.permissions import Permission, allows
 from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
 from exchange.gateway.cluster_ports import ClusterControl
@@ -40,9 +41,13 @@ class ClusterServicer(MaintenanceServicer):
 
     async def GetStatus(self, request: pb.GetStatusRequest, call: Call) -> pb.GetStatusResponse:
         """The nodes, this one first."""
+        nodes = [_node(status) for status in self._core.status()]
+        if not allows(call.principal, Permission.VENUE_READ):
+            for node in nodes:
+                _redact(node)
         return pb.GetStatusResponse(
             header=response_header(self._core),
-            nodes=[_node(status) for status in self._core.status()],
+            nodes=nodes,
             last_seq=self._core.last_seq,
             first_seq=self._core.first_seq,
             auth_mode=self._auth_mode,
@@ -120,6 +125,14 @@ class ClusterServicer(MaintenanceServicer):
             last_log_index=found.last_log_index,
             events=found.events if request.with_events else b"",
         )
+
+
+def _redact(node: pb.NodeStatus) -> None:
+    """Hide the host's details, and figures that count hidden and dark orders."""
+    node.open_orders = node.pid = node.disk_free_bytes = 0
+    node.memory_bytes = node.memory_needed_bytes = node.memory_limit_bytes = 0
+    if node.alarms:
+        node.alarms[:] = ["an alarm is raised; staff credentials show it"]
 
 
 def _node(status: NodeStatus) -> pb.NodeStatus:

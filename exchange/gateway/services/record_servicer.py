@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from exchange.api.v1 import record_service_pb2 as pb
+from exchange.gateway.access.identities import CONSUMERS
+from exchange.gateway.access.permissions import Permission, require
 from exchange.gateway.access.principal import operator_of
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.translate import field_checks as check
 from exchange.gateway.translate.admin_outcome import read_outcome
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.page_token import decode_named_token, encode_page_token, page_size
 from exchange.model.codec import encode_command
-from exchange.model.command import Command
 from exchange.model.event_scan import kinds_of
 from exchange.model.record_store import (
     ANY_VERSION,
@@ -38,6 +39,7 @@ class RecordServicer:
 
     async def PutRecord(self, request: pb.PutRecordRequest, call: Call) -> pb.PutRecordResponse:
         """Write a record."""
+        _check_namespace(request.namespace, call)
         by = self._desk.signature(call, request.request_id)
         if len(request.value) > VALUE_BYTES_MAX:
             raise check.fault("value", f"{len(request.value)} bytes, at most {VALUE_BYTES_MAX} fit")
@@ -52,10 +54,14 @@ class RecordServicer:
                 response.version = event.record.version
         return response
 
-    @admin_rpc(pb.DeleteRecordResponse)
-    def DeleteRecord(self, request: pb.DeleteRecordRequest, by: Signature) -> Command:
+    async def DeleteRecord(
+        self, request: pb.DeleteRecordRequest, call: Call
+    ) -> pb.DeleteRecordResponse:
         """Delete a record."""
-        return DeleteRecord(_expected(request), *_name(request), **by)
+        _check_namespace(request.namespace, call)
+        by = self._desk.signature(call, request.request_id)
+        command = DeleteRecord(_expected(request), *_name(request), **by)
+        return await self._desk.answer(command, pb.DeleteRecordResponse)
 
     async def GetRecord(self, request: pb.GetRecordRequest, call: Call) -> pb.GetRecordResponse:
         """Read a record."""
@@ -81,6 +87,12 @@ class RecordServicer:
             records=map(_message, rows[:size]),
             next_page_token=token,
         )
+
+
+def _check_namespace(namespace: str, call: Call) -> None:
+    """Admins write the venue's own records. Those of services would let them bypass approvals."""
+    if namespace not in {"", CONSUMERS} and not namespace.startswith("venue."):
+        require(call.principal, Permission.SERVICE)
 
 
 def _name(

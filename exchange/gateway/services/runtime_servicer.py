@@ -18,7 +18,7 @@ from exchange.gateway.access.identities import CONSUMERS, LEASES, invalid_token
 from exchange.gateway.access.permissions import Permission, allows
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.record_writer import write_record
+from exchange.gateway.services.managed_records import write_record
 from exchange.gateway.translate.field_checks import fault
 from exchange.gateway.translate.header import response_header
 

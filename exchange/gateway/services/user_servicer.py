@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Callable
-from itertools import islice
-from typing import Protocol, TypeVar
+import time
+from collections import Counter
 
 from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.gateway.access.identities import USERS, Identities, User, hash_secret
+from exchange.gateway.access.identities import (
+    INVITATIONS,
+    USERS,
+    Credential,
+    Identities,
+    User,
+    hash_secret,
+)
 from exchange.gateway.access.permissions import (
+    BROKER,
     INVESTOR,
     MEMBER_ROLES,
     STAFF_ROLES,
@@ -26,24 +33,16 @@ from exchange.gateway.access.permissions import (
 from exchange.gateway.access.principal import Principal
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
-from exchange.gateway.services.record_writer import write_record
+from exchange.gateway.services.managed_records import record_page, write_record
 from exchange.gateway.translate.field_checks import fault
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.named import named_account, named_member
-from exchange.gateway.translate.page_token import page_size
 from exchange.model.instrument import NAME_PATTERN
 
-SCAN_MAX = 2000
-"""Records examined for one page, so that a narrow filter cannot hold up the event loop."""
-
-Row = TypeVar("Row")
-
-
-class Paged(Protocol):
-    """A list request."""
-
-    page_size: int
-    page_token: str
+DAY_S = 86_400
+INVITATION_S = 3 * DAY_S
+DAILY_RECORDS_BROKER, DAILY_RECORDS_OTHER = 10_000, 20
+"""Users and keys that a member's user may create in a day; the record store is shared."""
 
 
 def manages(principal: Principal, user: User) -> bool:
@@ -71,6 +70,7 @@ class UserServicer:
     def __init__(self, core: Core) -> None:
         self._core = core
         self._identities = Identities(core.directory.records)
+        self._day, self._created = 0, Counter[str]()
 
     async def GetCaller(self, request: pb.GetCallerRequest, call: Call) -> pb.GetCallerResponse:
         """The caller's role and permissions."""
@@ -94,6 +94,7 @@ class UserServicer:
         user = self._validated(user, call.principal, call.principal.member)
         existing = self._identities.user(name)
         if existing is None:
+            self._count_creation(call.principal)
             await write_record(self._core, call, USERS, name, user)
         elif existing != user:
             raise ClientFault("ALREADY_EXISTS", f"there is already a user named {name!r}")
@@ -128,21 +129,29 @@ class UserServicer:
             user = self._identities.user(name)
             return _message(name, user) if user and member in {"", user.member} else None
 
-        users, token = await self._page(USERS, request, row)
+        users, token = await record_page(self._core, USERS, request, row)
         header = response_header(self._core)
         return pb.ListUsersResponse(header=header, users=users, next_page_token=token)
 
-    async def _page(
-        self, namespace: str, request: Paged, row: Callable[[str], Row | None]
-    ) -> tuple[list[Row], str]:
-        size = page_size(request.page_size)
-        records = self._identities.records.items(namespace, request.page_token)
-        keys = [key for key, _ in islice(records, SCAN_MAX)]
-        found = await self._core.feeds.turns.read(
-            (key, one) if (one := row(key)) is not None else None for key in keys
+    async def InviteUser(self, request: pb.InviteUserRequest, call: Call) -> pb.InviteUserResponse:
+        """Issue an invitation, which replaces any earlier one."""
+        name, secret, now = request.user, secrets.token_hex(32), time.time()
+        uid = self._managed(name, call.principal).uid
+        made = Credential(hash_secret(secret), now, user=name, uid=uid, expires=now + INVITATION_S)
+        await write_record(self._core, call, INVITATIONS, name, made)
+        return pb.InviteUserResponse(
+            header=response_header(self._core), invitation=f"{name}:{secret}"
         )
-        token = keys[-1] if len(keys) == SCAN_MAX else ""
-        return [one for _, one in found[:size]], found[size - 1][0] if len(found) > size else token
+
+    def _count_creation(self, principal: Principal) -> None:
+        if principal.operator:
+            return
+        if (today := int(time.time()) // DAY_S) != self._day:
+            self._day, self._created = today, Counter()
+        limit = DAILY_RECORDS_BROKER if principal.role == BROKER else DAILY_RECORDS_OTHER
+        if self._created[principal.name] >= limit:
+            raise ClientFault("FAILED_PRECONDITION", f"at most {limit} new keys and users a day")
+        self._created[principal.name] += 1
 
     def _managed(self, name: str, principal: Principal) -> User:
         self._core.refuse_commands()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import IntEnum
 from itertools import islice
 
@@ -25,6 +26,12 @@ FLAGS_MAX = 0xFFFF
 
 STRING_BYTES_MAX = 1024
 """No string that a request may hold is longer, not even a page token."""
+
+LONG_STRINGS = {
+    "exchange.api.v1.FinishOidcRequest.code",
+    "exchange.api.v1.ExchangeTokenRequest.jwt",
+}
+"""Fields of services that only the message size bounds, as it does maps."""
 
 LISTED_MAX = 1000
 """Names in one list of a request; whoever takes a list refuses more. A message has room for
@@ -60,11 +67,11 @@ def check_strings(request: Message) -> None:
         if field.type == field.TYPE_STRING:
             listed = islice(value, LISTED_MAX) if field.is_repeated else (value,)
             longest = max(map(len, listed), default=0)
-            if longest > STRING_BYTES_MAX:
+            if longest > STRING_BYTES_MAX and field.full_name not in LONG_STRINGS:
                 raise fault(
                     field.name, f"{longest} characters, at most {STRING_BYTES_MAX} are taken"
                 )
-        elif field.type == field.TYPE_MESSAGE:
+        elif field.type == field.TYPE_MESSAGE and not isinstance(value, Mapping):
             for part in value if field.is_repeated else (value,):
                 check_strings(part)
 

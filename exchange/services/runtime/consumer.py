@@ -34,3 +34,8 @@ class Consumer:
                         log.warning("%s cannot report its position: %s", self._name, error)
                     problem = error.reason
             await asyncio.sleep(PERIOD_S)
+
+
+async def forget_consumer(client: AsyncClient, name: str) -> None:
+    """Release the events kept for a service. It registers again if it runs."""
+    await client.delete_record(CONSUMERS, name)

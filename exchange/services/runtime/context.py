@@ -128,7 +128,7 @@ class Context(Generic[C]):
         if text and text != self.alarms.get(name):
             self.alarms[name] = text
             self.log.warning("alarm %s: %s", name, text)
-        elif not text and self.alarms.pop(name, None):
+        elif not text and self.alarms.pop(name, None) is not None:
             self.log.warning("alarm %s is over", name)
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:

@@ -8,18 +8,22 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import grpc
-from google.protobuf.descriptor import ServiceDescriptor
+from google.protobuf.descriptor import MethodDescriptor, ServiceDescriptor
 from grpc_health.v1 import health, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2_grpc
 
+from exchange.client import ClientError, OutcomeUnknownError, OverloadedError, UnavailableError
 from exchange.config.node_config import NodeConfig
-from exchange.errors import OperatorFault
+from exchange.errors import ClientFault, NotServing, OperatorFault, Overloaded
 from exchange.gateway.access.auth import bearer_token
 from exchange.gateway.access.callers import Callers
 from exchange.gateway.access.served_certificates import ServedCertificates
+from exchange.gateway.call import Call
 from exchange.gateway.dispatch import Dispatcher
 from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import CallMetrics
+from exchange.gateway.policies import Handler
+from exchange.gateway.policies.account_scope import AccountScope
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.server import LAST_WORDS_S, server_options
 from exchange.gateway.shutdown import Shutdown
@@ -57,7 +61,9 @@ class GrpcHost(grpc.aio.ServerInterceptor):
             message_bytes_max=limits.message_bytes,
         )
         for descriptor, servicer in apis:
-            self._dispatcher.add_to(self._server, descriptor, servicer)
+            self._dispatcher.add_to(
+                self._server, descriptor, servicer, policies=(_relay_errors, AccountScope())
+            )
             self._health.set(descriptor.full_name, healthy=True)
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         names = [*(descriptor.full_name for descriptor, _ in apis), health.SERVICE_NAME]
@@ -102,3 +108,21 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         self._shutdown.begin()
         await self._server.stop(LAST_WORDS_S)
         await self._shutdown.settled(RECHECK_S)
+
+
+def _relay_errors(method: MethodDescriptor, handler: Handler) -> Handler:
+    """Pass on what the cluster answered to a servicer's own call, instead of INTERNAL."""
+
+    async def relay(request: Any, call: Call) -> Any:
+        try:
+            return await handler(request, call)
+        except (UnavailableError, OutcomeUnknownError) as error:
+            raise NotServing(error.reason, error.message) from error
+        except OverloadedError as error:
+            raise Overloaded(error.reason, error.message) from error
+        except ClientError as error:
+            if not error.fault.is_of_exchange:
+                raise
+            raise ClientFault(error.reason, error.message, field=error.field) from error
+
+    return handler if method.server_streaming else relay

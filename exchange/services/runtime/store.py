@@ -6,6 +6,7 @@ import asyncio
 import zlib
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import sqlalchemy as sa
@@ -80,6 +81,25 @@ class Store:
         if position is not None:
             self._on_stored(position)
         return result
+
+    async def rows(self, query: sa.Executable) -> Sequence[sa.Row[Any]]:
+        """The rows of one query."""
+        return await self.read(lambda db: db.execute(query).all())
+
+    async def execute(self, statement: sa.Executable) -> int:
+        """Commit one statement; returns how many rows it changed."""
+        return await self.write(lambda db: db.execute(statement).rowcount)
+
+    async def purge(self) -> None:
+        """Rewrite an SQLite database, so that its files hold no trace of deleted rows."""
+
+        def run() -> None:
+            with closing(self.engine.raw_connection()) as connection:
+                for statement in ("VACUUM", "PRAGMA wal_checkpoint(TRUNCATE)"):
+                    connection.cursor().execute(statement)
+
+        if self.engine.dialect.name == "sqlite":
+            await asyncio.get_running_loop().run_in_executor(self._writer, run)
 
     async def close(self) -> None:
         """Finish the running write and disconnect."""

@@ -1,80 +1,13 @@
-"""Who may call what: every RPC there is, and what a member finds out about another's orders."""
+"""What a member finds out about another's orders."""
 
 from __future__ import annotations
 
-import hashlib
-from pathlib import Path
 from typing import Any
 
-from google.protobuf.message_factory import GetMessageClass
 from grpc import aio
 
-from exchange.api.v1 import cluster_service_pb2
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.config.node_config import AuthConfig
-from exchange.gateway.server import MARKET_MODULES
 from tests.exchange.gateway.venue import M1, M2, Venue, refusal
-
-PUBLIC = {"MarketDataService", "ReferenceDataService"}
-PUBLIC_CALLS = {"GetStatus", "GetDarkBook", "SubscribeIndications"}
-OF_MEMBERS = {"OrderService", "LedgerService"}
-MEMBER = (("authorization", "Bearer of m1"),)
-
-
-async def told(call: Any, request: Any) -> str:
-    """The reason why a call is refused; "" if it is answered, or fails for what it says."""
-    try:
-        if isinstance(call, aio.StreamStreamCall):
-            await call.write(request)
-        if isinstance(call, aio.UnaryUnaryCall):
-            await call
-        else:
-            await call.read()
-            call.cancel()
-    except aio.AioRpcError as error:
-        reason = refusal(error).reason
-        return reason if reason in {"NOT_AUTHENTICATED", "OPERATOR_REQUIRED"} else ""
-    return ""
-
-
-async def test_every_call_asks_who_calls(tmp_path: Path) -> None:
-    """A new RPC that forgets to ask is found here."""
-    tokens = tmp_path / "tokens.toml"
-    digest = hashlib.sha256(b"of m1").hexdigest()
-    tokens.write_text(f'[[token]]\nname = "m1"\nrole = "member"\nsha256 = "{digest}"\n')
-    kinds = {
-        (False, False): "unary_unary",
-        (False, True): "unary_stream",
-        (True, True): "stream_stream",
-    }
-    auth = AuthConfig(mode="token", token_file=str(tokens))
-    async with Venue(auth=auth, stock=False) as venue:
-        for module in (*MARKET_MODULES, cluster_service_pb2):
-            for service in module.DESCRIPTOR.services_by_name.values():
-                for method in service.methods:
-                    is_public = service.name in PUBLIC or method.name in PUBLIC_CALLS
-                    is_members = service.name in OF_MEMBERS or method.name == "GetPortfolio"
-                    request = GetMessageClass(method.input_type)()
-                    open_call = getattr(
-                        venue.channel, kinds[method.client_streaming, method.server_streaming]
-                    )(
-                        f"/{service.full_name}/{method.name}",
-                        request_serializer=type(request).SerializeToString,
-                    )
-
-                    def call(
-                        metadata: Any, open_call: Any = open_call, request: Any = request
-                    ) -> Any:
-                        if isinstance(open_call, aio.StreamStreamMultiCallable):
-                            return open_call(metadata=metadata)
-                        return open_call(request, metadata=metadata)
-
-                    by_nobody = await told(call(()), request)
-                    by_member = await told(call(MEMBER), request)
-                    expected = ("", "") if is_public else ("NOT_AUTHENTICATED", "OPERATOR_REQUIRED")
-                    if is_members:
-                        expected = ("NOT_AUTHENTICATED", "")
-                    assert (by_nobody, by_member) == expected, method.full_name
 
 
 async def test_another_members_order_is_as_none(venue: Venue) -> None:

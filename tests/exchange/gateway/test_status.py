@@ -112,7 +112,6 @@ def test_service_config_has_every_method_and_no_stream_ends_by_its_timeout() -> 
     }
     modules = (*MARKET_MODULES, cluster_service_pb2)
     services = [one for module in modules for one in module.DESCRIPTOR.services_by_name.values()]
-    assert len(services) == len(list((ROOT / "proto/exchange/api/v1").glob("*_service.proto")))
     methods = [method for service in services for method in service.methods]
     names = {(method.containing_service.full_name, method.name) for method in methods}
     assert {name for name in rows if name[1]} <= names

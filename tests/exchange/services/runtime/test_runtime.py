@@ -14,15 +14,14 @@ from prometheus_client import Counter
 from cli.local.ports import free_ports
 from exchange.api.v1 import access_service_pb2
 from exchange.api.v1.access_service_pb2_grpc import AccessServiceStub
-from exchange.client import ClientError
-from exchange.errors import ClientFault, OperatorFault
+from exchange.errors import OperatorFault
 from exchange.gateway.services import event_servicer, runtime_servicer
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of
 from exchange.services.runtime import Position, Principal, Service
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.store import Store
-from tests.service_rig import eventually, venue
+from tests.service_rig import eventually, refusal, venue
 
 TRADES = kinds_of(Trade)
 
@@ -35,12 +34,6 @@ async def idle(ctx):
 async def cross(v, qty=1):
     await v.client("alice").submit_order("ABC", "buy", qty, "100")
     await v.client("bob").submit_order("ABC", "sell", qty, "100")
-
-
-async def refusal(call):
-    with pytest.raises((ClientError, ClientFault)) as caught:
-        await call
-    return caught.value.reason
 
 
 def create_tape(op):
@@ -197,10 +190,10 @@ async def test_a_failed_service_raises_an_alarm_and_restarts(tmp_path):
         await eventually(lambda: v.context("s") is not failed and v.context("s").state == "running")
         assert failed.alarms == {"failed": "disk is full"}
         v.host.runners["s"].error = None
-        v.context("s").alarm("broker", "no broker")
+        v.context("s").alarm("broker", "no broker " * 100)
         await v.host.settle(0)
         (status,) = await v.admin.services()
-        assert (status.healthy, status.restarts, status.alarms) == (False, 1, ["no broker"])
+        assert (status.healthy, status.restarts, status.alarms) == (False, 1, ["no broker " * 100])
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with await asyncio.to_thread(opener.open, f"http://{address}/metrics") as response:
             text = response.read().decode()

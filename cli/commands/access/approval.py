@@ -1,0 +1,92 @@
+"""`exctl approval`: the second approver."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from cli.framework.verb import App, Verb, noun, with_app
+
+if TYPE_CHECKING:
+    from cli.framework.output import Columns
+    from exchange.api.v1.policy_service_pb2 import Approval
+
+approval = noun("approval", "Second approver: require, list, approve, reject.")
+
+KINDS = ("busts", "cash", "roles")
+COLUMNS: Columns[Approval] = {
+    "id": lambda row: row.id,
+    "state": lambda row: row.state,
+    "requester": lambda row: row.requester,
+    "action": lambda row: row.action,
+    "request": lambda row: row.request,
+    "decider": lambda row: row.decider,
+    "result": lambda row: row.result,
+}
+
+
+@approval.command("require", cls=Verb)
+@click.argument("kinds", nargs=-1, required=True, type=click.Choice([*KINDS, "all", "none"]))
+@with_app
+def require(app: App, kinds: tuple[str, ...]) -> None:
+    """Set what needs a second person. Dropping a kind needs one too.
+
+    Halts and kill switches never wait. Include `roles`, or an admin can add their own approver.
+
+    \b
+    Examples:
+      exctl approval require all
+      exctl approval require cash roles
+    """
+    if "none" in kinds and len(kinds) > 1:
+        raise click.UsageError("give `none` alone")
+    chosen = [kind for kind in KINDS if kind in kinds or "all" in kinds]
+    app.run(lambda client: client.require_approval(chosen))
+    app.output.record({"kinds": chosen}, {"needs approval": ", ".join(chosen) or "nothing"})
+
+
+@approval.command("list", cls=Verb)
+@click.option("--all", "decided", is_flag=True, help="Also decided and expired requests.")
+@with_app
+def list_approvals(app: App, decided: bool) -> None:
+    """List held requests. Their prices and quantities are in the API's integer units.
+
+    \b
+    Examples:
+      exctl approval list
+    """
+    found = app.run(lambda client: client.list_approvals(decided=decided))
+    app.output.rows("approvals", found.approvals, COLUMNS)
+    app.output.note(f"needs approval: {found.kinds or 'nothing'}")
+
+
+@approval.command("approve", cls=Verb)
+@click.argument("approval_id")
+@with_app
+def approve(app: App, approval_id: str) -> None:
+    """Approve another person's request, which carries it out.
+
+    \b
+    Examples:
+      exctl approval approve 9c1f04b27ad35e6680c4
+    """
+    _decide(app, approval_id, approves=True)
+
+
+@approval.command("reject", cls=Verb)
+@click.argument("approval_id")
+@with_app
+def reject(app: App, approval_id: str) -> None:
+    """Reject a request, or withdraw your own.
+
+    \b
+    Examples:
+      exctl approval reject 9c1f04b27ad35e6680c4
+    """
+    _decide(app, approval_id, approves=False)
+
+
+def _decide(app: App, key: str, *, approves: bool) -> None:
+    found = app.run(lambda client: client.decide_approval(key, approve=approves))
+    app.output.record(found, {name: cell(found) for name, cell in COLUMNS.items()})

@@ -1,0 +1,374 @@
+import datetime
+
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class GetSignInMethodsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetSignInMethodsResponse(_message.Message):
+    __slots__ = ("passwords", "oidc_name")
+    PASSWORDS_FIELD_NUMBER: _ClassVar[int]
+    OIDC_NAME_FIELD_NUMBER: _ClassVar[int]
+    passwords: bool
+    oidc_name: str
+    def __init__(self, passwords: _Optional[bool] = ..., oidc_name: _Optional[str] = ...) -> None: ...
+
+class BeginEnrolmentRequest(_message.Message):
+    __slots__ = ("invitation",)
+    INVITATION_FIELD_NUMBER: _ClassVar[int]
+    invitation: str
+    def __init__(self, invitation: _Optional[str] = ...) -> None: ...
+
+class BeginEnrolmentResponse(_message.Message):
+    __slots__ = ("user", "totp_secret", "totp_uri", "qr_rows")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    TOTP_SECRET_FIELD_NUMBER: _ClassVar[int]
+    TOTP_URI_FIELD_NUMBER: _ClassVar[int]
+    QR_ROWS_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    totp_secret: str
+    totp_uri: str
+    qr_rows: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, user: _Optional[str] = ..., totp_secret: _Optional[str] = ..., totp_uri: _Optional[str] = ..., qr_rows: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class EnrolRequest(_message.Message):
+    __slots__ = ("invitation", "password", "code")
+    INVITATION_FIELD_NUMBER: _ClassVar[int]
+    PASSWORD_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    invitation: str
+    password: str
+    code: str
+    def __init__(self, invitation: _Optional[str] = ..., password: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+
+class EnrolResponse(_message.Message):
+    __slots__ = ("session",)
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    session: Session
+    def __init__(self, session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class SignInRequest(_message.Message):
+    __slots__ = ("user", "password", "code")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    PASSWORD_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    password: str
+    code: str
+    def __init__(self, user: _Optional[str] = ..., password: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+
+class SignInResponse(_message.Message):
+    __slots__ = ("session",)
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    session: Session
+    def __init__(self, session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class BeginOidcRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class BeginOidcResponse(_message.Message):
+    __slots__ = ("url", "verifier")
+    URL_FIELD_NUMBER: _ClassVar[int]
+    VERIFIER_FIELD_NUMBER: _ClassVar[int]
+    url: str
+    verifier: str
+    def __init__(self, url: _Optional[str] = ..., verifier: _Optional[str] = ...) -> None: ...
+
+class FinishOidcRequest(_message.Message):
+    __slots__ = ("code", "state", "verifier", "invitation")
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    VERIFIER_FIELD_NUMBER: _ClassVar[int]
+    INVITATION_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    state: str
+    verifier: str
+    invitation: str
+    def __init__(self, code: _Optional[str] = ..., state: _Optional[str] = ..., verifier: _Optional[str] = ..., invitation: _Optional[str] = ...) -> None: ...
+
+class FinishOidcResponse(_message.Message):
+    __slots__ = ("session",)
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    session: Session
+    def __init__(self, session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class ExchangeTokenRequest(_message.Message):
+    __slots__ = ("jwt",)
+    JWT_FIELD_NUMBER: _ClassVar[int]
+    jwt: str
+    def __init__(self, jwt: _Optional[str] = ...) -> None: ...
+
+class ExchangeTokenResponse(_message.Message):
+    __slots__ = ("session",)
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    session: Session
+    def __init__(self, session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class RefreshSessionRequest(_message.Message):
+    __slots__ = ("refresh_token",)
+    REFRESH_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    refresh_token: str
+    def __init__(self, refresh_token: _Optional[str] = ...) -> None: ...
+
+class RefreshSessionResponse(_message.Message):
+    __slots__ = ("session",)
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    session: Session
+    def __init__(self, session: _Optional[_Union[Session, _Mapping]] = ...) -> None: ...
+
+class SignOutRequest(_message.Message):
+    __slots__ = ("user",)
+    USER_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    def __init__(self, user: _Optional[str] = ...) -> None: ...
+
+class SignOutResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class SubmitProfileRequest(_message.Message):
+    __slots__ = ("member", "account", "profile")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    PROFILE_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    profile: Profile
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., profile: _Optional[_Union[Profile, _Mapping]] = ...) -> None: ...
+
+class SubmitProfileResponse(_message.Message):
+    __slots__ = ("status",)
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    def __init__(self, status: _Optional[str] = ...) -> None: ...
+
+class GetKycStatusRequest(_message.Message):
+    __slots__ = ("member", "account")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ...) -> None: ...
+
+class GetKycStatusResponse(_message.Message):
+    __slots__ = ("status",)
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    def __init__(self, status: _Optional[str] = ...) -> None: ...
+
+class ListReviewsRequest(_message.Message):
+    __slots__ = ("status", "page_size", "page_token")
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    page_size: int
+    page_token: str
+    def __init__(self, status: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListReviewsResponse(_message.Message):
+    __slots__ = ("reviews", "next_page_token")
+    REVIEWS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    reviews: _containers.RepeatedCompositeFieldContainer[Review]
+    next_page_token: str
+    def __init__(self, reviews: _Optional[_Iterable[_Union[Review, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class DecideReviewRequest(_message.Message):
+    __slots__ = ("member", "account", "status", "note")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    status: str
+    note: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
+
+class DecideReviewResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ApplyProviderResultRequest(_message.Message):
+    __slots__ = ("id", "timestamp", "signature", "body")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    timestamp: str
+    signature: str
+    body: bytes
+    def __init__(self, id: _Optional[str] = ..., timestamp: _Optional[str] = ..., signature: _Optional[str] = ..., body: _Optional[bytes] = ...) -> None: ...
+
+class ApplyProviderResultResponse(_message.Message):
+    __slots__ = ("status",)
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    def __init__(self, status: _Optional[str] = ...) -> None: ...
+
+class EraseProfileRequest(_message.Message):
+    __slots__ = ("member", "account")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ...) -> None: ...
+
+class EraseProfileResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ImportSanctionsRequest(_message.Message):
+    __slots__ = ("list", "import_id", "offset", "total", "names")
+    LIST_FIELD_NUMBER: _ClassVar[int]
+    IMPORT_ID_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    NAMES_FIELD_NUMBER: _ClassVar[int]
+    list: str
+    import_id: str
+    offset: int
+    total: int
+    names: _containers.RepeatedCompositeFieldContainer[SanctionedName]
+    def __init__(self, list: _Optional[str] = ..., import_id: _Optional[str] = ..., offset: _Optional[int] = ..., total: _Optional[int] = ..., names: _Optional[_Iterable[_Union[SanctionedName, _Mapping]]] = ...) -> None: ...
+
+class ImportSanctionsResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ScreenNameRequest(_message.Message):
+    __slots__ = ("name",)
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    def __init__(self, name: _Optional[str] = ...) -> None: ...
+
+class ScreenNameResponse(_message.Message):
+    __slots__ = ("matches",)
+    MATCHES_FIELD_NUMBER: _ClassVar[int]
+    matches: _containers.RepeatedCompositeFieldContainer[SanctionsMatch]
+    def __init__(self, matches: _Optional[_Iterable[_Union[SanctionsMatch, _Mapping]]] = ...) -> None: ...
+
+class ListAmlAlertsRequest(_message.Message):
+    __slots__ = ("all", "page_size", "page_token")
+    ALL_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    all: bool
+    page_size: int
+    page_token: str
+    def __init__(self, all: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListAmlAlertsResponse(_message.Message):
+    __slots__ = ("alerts", "next_page_token")
+    ALERTS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    alerts: _containers.RepeatedCompositeFieldContainer[AmlAlert]
+    next_page_token: str
+    def __init__(self, alerts: _Optional[_Iterable[_Union[AmlAlert, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class CloseAmlAlertRequest(_message.Message):
+    __slots__ = ("id", "note")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    note: str
+    def __init__(self, id: _Optional[int] = ..., note: _Optional[str] = ...) -> None: ...
+
+class CloseAmlAlertResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class Session(_message.Message):
+    __slots__ = ("user", "access_token", "refresh_token", "expires_in")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    ACCESS_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    REFRESH_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_IN_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    access_token: str
+    refresh_token: str
+    expires_in: int
+    def __init__(self, user: _Optional[str] = ..., access_token: _Optional[str] = ..., refresh_token: _Optional[str] = ..., expires_in: _Optional[int] = ...) -> None: ...
+
+class Profile(_message.Message):
+    __slots__ = ("full_name", "birth_date", "country", "address", "document")
+    FULL_NAME_FIELD_NUMBER: _ClassVar[int]
+    BIRTH_DATE_FIELD_NUMBER: _ClassVar[int]
+    COUNTRY_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    full_name: str
+    birth_date: str
+    country: str
+    address: str
+    document: str
+    def __init__(self, full_name: _Optional[str] = ..., birth_date: _Optional[str] = ..., country: _Optional[str] = ..., address: _Optional[str] = ..., document: _Optional[str] = ...) -> None: ...
+
+class Review(_message.Message):
+    __slots__ = ("member", "account", "status", "profile", "open_alerts", "reviewer", "note")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    PROFILE_FIELD_NUMBER: _ClassVar[int]
+    OPEN_ALERTS_FIELD_NUMBER: _ClassVar[int]
+    REVIEWER_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    status: str
+    profile: Profile
+    open_alerts: int
+    reviewer: str
+    note: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., profile: _Optional[_Union[Profile, _Mapping]] = ..., open_alerts: _Optional[int] = ..., reviewer: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
+
+class SanctionedName(_message.Message):
+    __slots__ = ("name", "reference")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REFERENCE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    reference: str
+    def __init__(self, name: _Optional[str] = ..., reference: _Optional[str] = ...) -> None: ...
+
+class SanctionsMatch(_message.Message):
+    __slots__ = ("list", "name", "reference", "score")
+    LIST_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REFERENCE_FIELD_NUMBER: _ClassVar[int]
+    SCORE_FIELD_NUMBER: _ClassVar[int]
+    list: str
+    name: str
+    reference: str
+    score: int
+    def __init__(self, list: _Optional[str] = ..., name: _Optional[str] = ..., reference: _Optional[str] = ..., score: _Optional[int] = ...) -> None: ...
+
+class AmlAlert(_message.Message):
+    __slots__ = ("id", "member", "account", "kind", "detail", "create_time", "closed_by", "note")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    DETAIL_FIELD_NUMBER: _ClassVar[int]
+    CREATE_TIME_FIELD_NUMBER: _ClassVar[int]
+    CLOSED_BY_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    member: str
+    account: str
+    kind: str
+    detail: str
+    create_time: _timestamp_pb2.Timestamp
+    closed_by: str
+    note: str
+    def __init__(self, id: _Optional[int] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., kind: _Optional[str] = ..., detail: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., closed_by: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...

@@ -1,0 +1,171 @@
+"""KYC status of accounts. A blocked account is disabled in the engine and cannot withdraw."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from functools import partial
+from typing import Any
+
+import msgspec
+from google.protobuf.descriptor import MethodDescriptor
+
+from exchange.api.v1 import policy_service_pb2 as pb
+from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest, UpdateAccountResponse
+from exchange.errors import ClientFault
+from exchange.feeds.directory import Directory
+from exchange.feeds.records import Records
+from exchange.gateway.access.identities import POLICIES
+from exchange.gateway.call import Call
+from exchange.gateway.policies import Handler
+from exchange.gateway.ports import Core
+from exchange.gateway.services.managed_records import write_record
+from exchange.gateway.translate.api_enum import api_enum
+from exchange.gateway.translate.field_checks import fault
+from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.money import cash_amount
+from exchange.gateway.translate.named import named_account, named_member
+from exchange.model.enums import Standing
+from exchange.model.instrument import Account
+
+STATUSES = PENDING, APPROVED, REJECTED, SUSPENDED = "pending", "approved", "rejected", "suspended"
+BLOCKING = frozenset(STATUSES) - {APPROVED}
+GATES = "kyc.status"
+POLICY_KEY = "kyc"
+"""Holds the id of the first account that starts as pending; 0 = none does."""
+
+
+class Gate(msgspec.Struct, frozen=True):
+    """An account's status. `reopens`: only KYC keeps it disabled, so approval enables it."""
+
+    status: str
+    reopens: bool = False
+
+
+def kyc_status(records: Records, account_id: int) -> str:
+    """An account's status; "" if KYC does not manage it."""
+    if gate := records.decoded(GATES, str(account_id), Gate):
+        return gate.status
+    first = records.decoded(POLICIES, POLICY_KEY, int)
+    return PENDING if first and account_id >= first else ""
+
+
+def checked_status(text: str) -> str:
+    """A status in any case. Raises ClientFault."""
+    if text.strip().lower() not in STATUSES:
+        raise fault("status", f"{text!r} is not one of {', '.join(STATUSES)}")
+    return text.strip().lower()
+
+
+def find_account(directory: Directory, member: str, account: str) -> Account:
+    """An account by name. Raises ClientFault."""
+    return named_account(directory, named_member(directory, member).member_id, account)
+
+
+class KycGate:
+    """The policy, and the servicer of AccountGateService."""
+
+    _update_account: Handler
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self._directory = core.directory
+        self._changing = asyncio.Lock()
+
+    def __call__(self, method: MethodDescriptor, handler: Handler) -> Handler:
+        """Wrap the handlers that create or enable an account, or take assets out of one."""
+        match method.name:
+            case "UpdateAccount":
+                self._update_account = handler
+                return self._update
+            case "CreateMember" | "CreateAccount":
+                return partial(self._create, handler)
+            case "AdjustCash" | "AdjustPosition" | "Transfer":
+                return partial(self._move, handler)
+        return handler
+
+    async def SetKycPolicy(
+        self, request: pb.SetKycPolicyRequest, call: Call
+    ) -> pb.SetKycPolicyResponse:
+        """Start or stop requiring a review of new accounts."""
+        first = self._directory.records.decoded(POLICIES, POLICY_KEY, int)
+        first = first or max(self._directory.account_ids(0), default=0) + 1
+        await write_record(self._core, call, POLICIES, POLICY_KEY, first if request.required else 0)
+        return pb.SetKycPolicyResponse(header=response_header(self._core))
+
+    async def SetKycStatus(
+        self, request: pb.SetKycStatusRequest, call: Call
+    ) -> pb.SetKycStatusResponse:
+        """Set a status. A retry completes a change that a failover interrupted."""
+        core, records = self._core, self._directory.records
+        async with self._changing:
+            core.refuse_commands()
+            account = find_account(self._directory, request.member, request.account)
+            key, is_active = str(account.account_id), account.standing == Standing.ACTIVE
+            status = checked_status(request.status or kyc_status(records, account.account_id))
+            reopens = (records.decoded(GATES, key, Gate) or Gate("")).reopens
+            if status == APPROVED:
+                if reopens and not is_active:
+                    await self._set_standing(request.member, account, Standing.ACTIVE, call)
+                await write_record(core, call, GATES, key, Gate(status))
+            else:
+                await write_record(core, call, GATES, key, Gate(status, reopens or is_active))
+                if is_active:
+                    await self._set_standing(request.member, account, Standing.DISABLED, call)
+        return pb.SetKycStatusResponse(header=response_header(core))
+
+    async def _set_standing(self, member: str, account: Account, to: Standing, call: Call) -> None:
+        key = secrets.token_hex(12)
+        request = UpdateAccountRequest(
+            request_id=key, member=member, account=account.name, standing=api_enum(to)
+        )
+        await self._update_account(request, call)
+
+    async def _create(self, handler: Handler, request: Any, call: Call) -> Any:
+        response = await handler(request, call)
+        member = getattr(request, "member", request.name)
+        if self._blocking_status(member, request.name):
+            await self.SetKycStatus(
+                pb.SetKycStatusRequest(member=member, account=request.name), call
+            )
+            if hasattr(response, "account"):
+                response.account.standing = Standing.DISABLED
+        return response
+
+    async def _update(self, request: UpdateAccountRequest, call: Call) -> Any:
+        async with self._changing:
+            if status := self._blocking_status(request.member, request.account):
+                if int(request.standing) != Standing.DISABLED:
+                    raise _blocked(request, status, "be enabled")
+                account = find_account(self._directory, request.member, request.account)
+                await write_record(self._core, call, GATES, str(account.account_id), Gate(status))
+                if account.standing == Standing.DISABLED:  # the engine would refuse a non-change
+                    response = UpdateAccountResponse(header=response_header(self._core))
+                    shown = response.account
+                    shown.account_id, shown.standing = account.account_id, request.standing
+                    shown.member, shown.name = request.member, account.name
+                    return response
+            return await self._update_account(request, call)
+
+    async def _move(self, handler: Handler, request: Any, call: Call) -> Any:
+        # Settlement and corporate actions go on for a blocked account.
+        for leg in () if call.principal.is_service else getattr(request, "legs", [request]):
+            if status := self._blocking_status(leg.member, leg.account):
+                amount = cash_amount(getattr(leg, "amount", ""), "amount")
+                if min(amount, getattr(leg, "qty", 0)) < 0:
+                    raise _blocked(leg, status, "withdraw")
+        return await handler(request, call)
+
+    def _blocking_status(self, member_name: str, name: str) -> str:
+        member = self._directory.member_by_name(member_name)
+        account = self._directory.account_by_name(member.member_id, name) if member else None
+        status = kyc_status(self._directory.records, account.account_id) if account else ""
+        return status if status in BLOCKING else ""
+
+
+def _blocked(named: Any, status: str, action: str) -> ClientFault:
+    return ClientFault(
+        "KYC_REQUIRED",
+        f"account {named.account or named.member} of {named.member} cannot {action} while its KYC "
+        f"status is {status}; compliance can change it with `exctl kyc decide`",
+    )

@@ -1,0 +1,60 @@
+"""Lists and writes the node's own JSON records: users, keys, leases, approvals."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable
+from itertools import islice
+from typing import Protocol, TypeVar
+
+import msgspec
+
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.translate.admin_outcome import raise_if_refused
+from exchange.gateway.translate.page_token import page_size
+from exchange.model.codec import encode_command
+from exchange.model.record_store import DeleteRecord, PutRecord
+
+SCAN_MAX = 2000
+"""Records examined for one page, so that a narrow filter cannot hold up the event loop."""
+
+Row = TypeVar("Row")
+
+
+class Paged(Protocol):
+    """A list request."""
+
+    page_size: int
+    page_token: str
+
+
+async def record_page(
+    core: Core, namespace: str, request: Paged, row: Callable[[str], Row | None]
+) -> tuple[list[Row], str]:
+    """One page of the rows made from a namespace's keys, and the next page token."""
+    size = page_size(request.page_size)
+    records = core.directory.records.items(namespace, request.page_token)
+    keys = [key for key, _ in islice(records, SCAN_MAX)]
+    found = await core.feeds.turns.read(
+        (key, one) if (one := row(key)) is not None else None for key in keys
+    )
+    token = keys[-1] if len(keys) == SCAN_MAX else ""
+    return [one for _, one in found[:size]], found[size - 1][0] if len(found) > size else token
+
+
+async def write_record(core: Core, call: Call, namespace: str, key: str, value: object) -> None:
+    """Replace the version of a record that this node sees now; None deletes it.
+
+    Raises ClientFault VERSION_MISMATCH if a concurrent write came first.
+    """
+    version = core.directory.records.version(namespace, key)
+    by = secrets.token_hex(12), call.principal.name
+    command = (
+        DeleteRecord(version, namespace, key, *by)
+        if value is None
+        else PutRecord(version, namespace, key, msgspec.json.encode(value), *by)
+    )
+    member = core.directory.member_by_name(call.principal.member)
+    owner = member.member_id if member else 0
+    raise_if_refused(await core.submit(encode_command(command), 1, owner=owner))

@@ -1,0 +1,81 @@
+"""Settings of the identity service."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Annotated
+
+import msgspec
+
+from exchange.config.node_config import Positive
+
+Percent = Annotated[int, msgspec.Meta(ge=50, le=100)]
+USUAL_THRESHOLDS = dict.fromkeys(("USD", "EUR", "GBP", "CHF", "USDT", "USDC"), Decimal(10_000))
+
+
+class OidcConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """An OpenID Connect provider.
+
+    Attributes:
+        issuer: its URL, under which the discovery document lies.
+        client_id: of the exchange at the provider.
+        redirect_url: the console's address, as registered at the provider.
+        client_secret_file: "" for a public client.
+        name: shown on the sign-in button.
+        user_claim: a claim that holds the user's name here, and that users cannot edit. Without
+            it, users link their account through an invitation.
+        api_audience: JWTs for this audience can be exchanged for a session; "" = none.
+    """
+
+    issuer: str
+    client_id: str
+    redirect_url: str
+    client_secret_file: str = ""
+    name: str = "single sign-on"
+    user_claim: str = ""
+    api_audience: str = ""
+
+
+class AmlConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Alerts on deposits and withdrawals.
+
+    Attributes:
+        thresholds: the reporting threshold of each asset. Other assets are not monitored.
+        window_hours: how far back both rules look.
+        structuring_deposits: this many deposits below the threshold that together reach it.
+        in_and_out_percent: withdrawing this share of deposits that reach the threshold.
+        ignore_operators: whose bookings are not customer transfers, such as dividends.
+    """
+
+    thresholds: dict[str, Decimal] = msgspec.field(default_factory=USUAL_THRESHOLDS.copy)
+    window_hours: Annotated[int, msgspec.Meta(ge=1, le=8760)] = 72
+    structuring_deposits: Positive = 3
+    in_and_out_percent: Percent = 80
+    ignore_operators: tuple[str, ...] = ("services",)
+
+    def __post_init__(self) -> None:
+        for asset, amount in self.thresholds.items():
+            if not (amount.is_finite() and amount > 0):
+                raise ValueError(f"the threshold of {asset} must be positive, not {amount}")
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The `[identity]` table.
+
+    Attributes:
+        database: SQLAlchemy URL; "" = SQLite in the data directory.
+        passwords: whether users may sign in with password and TOTP.
+        access_s: lifetime of an access token.
+        session_s: after this long a user must sign in again.
+        provider_secret_file: the secret with which a KYC provider signs its callbacks.
+        match_score: similarity at which a name matches a sanctions list.
+    """
+
+    database: str = ""
+    passwords: bool = True
+    access_s: Annotated[int, msgspec.Meta(ge=1, le=86_400)] = 900
+    session_s: Positive = 12 * 3600
+    provider_secret_file: str = ""
+    match_score: Percent = 85
+    oidc: OidcConfig | None = None
+    aml: AmlConfig = AmlConfig()

@@ -1,0 +1,79 @@
+"""Removes what has expired, and completes KYC changes that a failover interrupted."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Iterable
+from typing import TypeVar
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
+from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
+from exchange.client import ClientError
+from exchange.gateway.access.identities import APPROVALS, INVITATIONS, KEYS, SESSIONS, Identities
+from exchange.gateway.policies.kyc_gate import BLOCKING, kyc_status
+from exchange.model.enums import Standing
+from exchange.services.identity.config import Config
+from exchange.services.identity.schema import LOGINS, REFRESH_TOKENS
+from exchange.services.runtime import Context
+from exchange.services.runtime.store import Store
+
+PERIOD_S = 300.0
+KEPT_S = 30 * 86_400
+"""How long dead keys and decided approvals stay listed."""
+
+SLICE = 200
+T = TypeVar("T")
+
+
+class _Expiring(msgspec.Struct):
+    expires: float = 0
+    user: str = ""
+    uid: str = ""
+
+
+async def keep_house(ctx: Context[Config], store: Store) -> None:
+    """Sweep until cancelled."""
+    while True:
+        try:
+            await sweep(ctx, store, time.time())
+        except ClientError as error:
+            ctx.log.warning("housekeeping is postponed: %s", error)
+        await asyncio.sleep(PERIOD_S)
+
+
+async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
+    """One pass."""
+    identities = Identities(ctx.records)
+
+    def is_orphan(name: str, uid: str) -> bool:
+        user = identities.user(name)
+        return bool(name) and (user is None or user.uid != uid)
+
+    async for account in _slowly(ctx.directory.accounts(0)):
+        member = ctx.directory.member(account.member_id)
+        is_blocked = kyc_status(ctx.records, account.account_id) in BLOCKING
+        if member and is_blocked and account.standing == Standing.ACTIVE:
+            request = SetKycStatusRequest(member=member.name, account=account.name)
+            await ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
+    kept = {SESSIONS: ctx.config.session_s, INVITATIONS: 0, KEYS: KEPT_S, APPROVALS: KEPT_S}
+    for namespace, kept_s in kept.items():
+        async for key, record in _slowly(ctx.records.items(namespace)):
+            found = ctx.records.decoded(namespace, key, _Expiring)
+            if found and (0 < found.expires < now - kept_s or is_orphan(found.user, found.uid)):
+                await ctx.client.delete_record(namespace, key, expected_version=record.version)
+    logins = await store.read(lambda db: db.execute(sa.select(LOGINS.c.user, LOGINS.c.uid)).all())
+    async for name, uid in _slowly(logins):
+        if is_orphan(name, uid):
+            await store.execute(LOGINS.delete().filter_by(user=name, uid=uid))
+    await store.execute(REFRESH_TOKENS.delete().where(REFRESH_TOKENS.c.ends < now))
+
+
+async def _slowly(items: Iterable[T]) -> AsyncIterator[T]:
+    for count, item in enumerate(list(items), 1):
+        yield item
+        if count % SLICE == 0:
+            await asyncio.sleep(0)

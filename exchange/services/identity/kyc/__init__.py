@@ -1,0 +1,1 @@
+"""Customer reviews, sanctions screening and alerts on transfers."""

@@ -1,0 +1,286 @@
+"""KycService. The status is the node's replicated record; everything personal is stored here."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from bisect import bisect_right
+from datetime import date
+from itertools import islice
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.api.v1 import identity_service_pb2 as pb
+from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
+from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
+from exchange.errors import ClientFault
+from exchange.files.text import read_text
+from exchange.gateway.access.principal import readable_member_id
+from exchange.gateway.call import Call
+from exchange.gateway.policies.kyc_gate import (
+    APPROVED,
+    PENDING,
+    REJECTED,
+    SUSPENDED,
+    checked_status,
+    find_account,
+    kyc_status,
+)
+from exchange.gateway.translate.field_checks import fault
+from exchange.gateway.translate.named import named_account
+from exchange.gateway.translate.page_token import decode_page_token, encode_page_token, page_size
+from exchange.services.identity.config import Config
+from exchange.services.identity.kyc.name_index import words_of
+from exchange.services.identity.kyc.screening import KIND, Screening
+from exchange.services.identity.schema import ALERTS, DECISIONS, PROFILES
+from exchange.services.runtime import Context
+from exchange.services.runtime.store import Store
+from exchange.services.runtime.webhooks import Signer
+
+FIELD_CHARS_MAX = 200
+NOTE_CHARS_MAX = 1000
+NAMES_MAX = 500_000
+
+
+class ProviderResult(msgspec.Struct):
+    """The body of a provider's callback. Further fields are ignored."""
+
+    member: str
+    status: str
+    account: str = ""
+    note: str = ""
+
+
+class KycServicer:
+    """Answers KycService."""
+
+    def __init__(self, ctx: Context[Config], store: Store, screening: Screening) -> None:
+        self._ctx, self._store, self._screening = ctx, store, screening
+        file = ctx.config.provider_secret_file
+        self._provider = Signer(read_text(ctx.path(file))) if file else None
+        self._deciding = asyncio.Lock()
+        self._import_id = ""
+        self._imported: list[pb.SanctionedName] = []
+
+    async def SubmitProfile(
+        self, request: pb.SubmitProfileRequest, call: Call
+    ) -> pb.SubmitProfileResponse:
+        """Store and screen a profile. New details need a new review, but lift no block."""
+        account_id, raw = await self._account_id(request, call), _checked(request.profile)
+
+        def save(db: sa.Connection) -> None:
+            db.execute(PROFILES.delete().filter_by(account_id=account_id))
+            db.execute(PROFILES.insert().values(account_id=account_id, profile=raw))
+            self._screening.screen(db, account_id)
+
+        async with self._deciding:
+            if not await self._store.rows(
+                PROFILES.select().filter_by(account_id=account_id, profile=raw)
+            ):
+                if self._status(account_id) in {"", APPROVED}:
+                    await self._decide(account_id, PENDING, call.principal.name, "new details")
+                await self._store.write(save)
+        return pb.SubmitProfileResponse(status=self._status(account_id))
+
+    async def GetKycStatus(
+        self, request: pb.GetKycStatusRequest, call: Call
+    ) -> pb.GetKycStatusResponse:
+        """The status alone; customers learn nothing of alerts."""
+        return pb.GetKycStatusResponse(status=self._status(await self._account_id(request, call)))
+
+    async def ListReviews(
+        self, request: pb.ListReviewsRequest, call: Call
+    ) -> pb.ListReviewsResponse:
+        """The review queue, or all managed accounts."""
+        wanted, size = (
+            request.status and checked_status(request.status),
+            page_size(request.page_size),
+        )
+        after = decode_page_token(request.page_token, wanted)
+        await self._ctx.sync()
+        ids = self._ctx.directory.account_ids(0)
+        statuses = ((one, self._status(one)) for one in ids[bisect_right(ids, after) :])
+        found = islice((row for row in statuses if row[1] and wanted in {"", row[1]}), size)
+        reviews = {one: pb.Review(status=status, **self._names(one)) for one, status in found}
+
+        def complete(db: sa.Connection) -> None:
+            for row in db.execute(PROFILES.select().where(PROFILES.c.account_id.in_(reviews))):
+                reviews[row.account_id].profile.ParseFromString(row.profile)
+            for row in db.execute(ALERTS.select().where(ALERTS.c.account_id.in_(reviews))):
+                reviews[row.account_id].open_alerts += not row.closed_by
+            decisions = DECISIONS.select().where(DECISIONS.c.account_id.in_(reviews))
+            for row in db.execute(decisions.order_by(DECISIONS.c.id)):
+                review = reviews[row.account_id]
+                review.reviewer, review.note = row.reviewer, row.note
+
+        await self._store.read(complete)
+        token = encode_page_token(max(reviews), wanted) if len(reviews) == size else ""
+        return pb.ListReviewsResponse(reviews=reviews.values(), next_page_token=token)
+
+    async def DecideReview(
+        self, request: pb.DecideReviewRequest, call: Call
+    ) -> pb.DecideReviewResponse:
+        """Set a status."""
+        account_id, status = await self._account_id(request, call), checked_status(request.status)
+        async with self._deciding:
+            if status == APPROVED and await self._is_flagged(account_id):
+                message = "the account has an open sanctions alert; review and close it first"
+                raise ClientFault("FAILED_PRECONDITION", message)
+            await self._decide(account_id, status, call.principal.name, _note(request.note))
+        return pb.DecideReviewResponse()
+
+    async def ApplyProviderResult(
+        self, request: pb.ApplyProviderResultRequest, call: Call
+    ) -> pb.ApplyProviderResultResponse:
+        """Apply each callback once. It cannot override a rejection, suspension or sanctions hit."""
+        if self._provider is None:
+            raise ClientFault("FAILED_PRECONDITION", "identity.provider_secret_file is not set")
+        self._provider.verify(request.id, request.timestamp, request.signature, request.body)
+        callback_id = _note(request.id, "webhook-id")
+        try:
+            result = msgspec.json.decode(request.body, type=ProviderResult)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            raise fault("body", str(error)) from error
+        status = checked_status(result.status)
+        note = _note(f"provider says {status}. {result.note}")
+        await self._ctx.sync()
+        account_id = find_account(self._ctx.directory, result.member, result.account).account_id
+        async with self._deciding:
+            if not await self._store.rows(DECISIONS.select().filter_by(callback_id=callback_id)):
+                current = self._status(account_id)
+                is_held = status == APPROVED and await self._is_flagged(account_id)
+                if is_held or current in {REJECTED, SUSPENDED}:
+                    status = current
+                await self._decide(account_id, status, "provider", note, callback_id)
+        return pb.ApplyProviderResultResponse(status=self._status(account_id))
+
+    async def EraseProfile(
+        self, request: pb.EraseProfileRequest, call: Call
+    ) -> pb.EraseProfileResponse:
+        """Remove the profile, and every text that may quote it."""
+        own = {"account_id": await self._account_id(request, call)}
+
+        def erase(db: sa.Connection) -> None:
+            db.execute(PROFILES.delete().filter_by(**own))
+            db.execute(
+                ALERTS.update().filter_by(kind=KIND, **own).values(subject="", detail="erased")
+            )
+            for table in (ALERTS, DECISIONS):
+                db.execute(table.update().filter_by(**own).values(note=""))
+
+        await self._store.write(erase)
+        await self._store.purge()
+        return pb.EraseProfileResponse()
+
+    async def ImportSanctions(
+        self, request: pb.ImportSanctionsRequest, call: Call
+    ) -> pb.ImportSanctionsResponse:
+        """Collect the parts of a list. The old list stays until the last part has come."""
+        name, end = _note(request.list, "list"), request.offset + len(request.names)
+        if not 0 < end <= request.total <= NAMES_MAX:
+            raise fault("total", f"got {end} of {request.total} names; a list has 1 to {NAMES_MAX}")
+        for entry in request.names:
+            _note(f"{entry.name} {entry.reference}", "names")
+        if not request.offset:
+            self._import_id = request.import_id
+        if request.import_id != self._import_id or request.offset > len(self._imported):
+            raise ClientFault("CONFLICT", "another import or a restart came between; import again")
+        self._imported[request.offset :] = request.names
+        if end == request.total:
+            names, self._imported = self._imported, []
+            await self._screening.replace(name, names)
+        return pb.ImportSanctionsResponse()
+
+    async def ScreenName(self, request: pb.ScreenNameRequest, call: Call) -> pb.ScreenNameResponse:
+        """Look a name up without storing it."""
+        _checked(pb.Profile(full_name=request.name))
+        if self._screening.is_empty:
+            raise ClientFault(
+                "FAILED_PRECONDITION", "no list yet; use `exctl kyc import-sanctions`"
+            )
+        return pb.ScreenNameResponse(
+            matches=await asyncio.to_thread(self._screening.matches, request.name)
+        )
+
+    async def ListAmlAlerts(
+        self, request: pb.ListAmlAlertsRequest, call: Call
+    ) -> pb.ListAmlAlertsResponse:
+        """Open alerts, or all."""
+        size, after = (
+            page_size(request.page_size),
+            decode_page_token(request.page_token, request.all),
+        )
+        query = ALERTS.select().where(ALERTS.c.id > after).order_by(ALERTS.c.id).limit(size)
+        rows = await self._store.rows(query if request.all else query.filter_by(closed_by=""))
+        token = encode_page_token(rows[-1].id, request.all) if len(rows) == size else ""
+        response = pb.ListAmlAlertsResponse(next_page_token=token)
+        for row in rows:
+            fields = {
+                key: getattr(row, key) for key in ("id", "kind", "detail", "closed_by", "note")
+            }
+            alert = response.alerts.add(**fields, **self._names(row.account_id))
+            alert.create_time.FromSeconds(row.ts_ns // 10**9)
+        return response
+
+    async def CloseAmlAlert(
+        self, request: pb.CloseAmlAlertRequest, call: Call
+    ) -> pb.CloseAmlAlertResponse:
+        """Close an alert. The first closing note stays."""
+        own = ALERTS.c.id == sa.literal(request.id, sa.BigInteger)
+        if not await self._store.rows(ALERTS.select().where(own)):
+            raise ClientFault("NOT_FOUND", f"there is no alert {request.id}")
+        close = ALERTS.update().where(own).filter_by(closed_by="")
+        await self._store.execute(
+            close.values(closed_by=call.principal.name, note=_note(request.note))
+        )
+        return pb.CloseAmlAlertResponse()
+
+    async def _account_id(self, request: Any, call: Call) -> int:
+        await self._ctx.sync()
+        member_id = readable_member_id(call.principal, request.member, self._ctx.directory)
+        if not member_id:
+            raise fault("member", "is required")
+        return named_account(self._ctx.directory, member_id, request.account).account_id
+
+    def _status(self, account_id: int) -> str:
+        return kyc_status(self._ctx.records, account_id)
+
+    def _names(self, account_id: int) -> dict[str, Any]:
+        account = self._ctx.directory.account(account_id)
+        member = self._ctx.directory.member(account.member_id) if account else None
+        return {"member": member.name, "account": account.name} if account and member else {}
+
+    async def _is_flagged(self, account_id: int) -> bool:
+        return await self._store.write(lambda db: self._screening.screen(db, account_id))
+
+    async def _decide(
+        self, account_id: int, status: str, reviewer: str, note: str, callback_id: str | None = None
+    ) -> None:
+        request = SetKycStatusRequest(status=status, **self._names(account_id))
+        await self._ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
+        row = DECISIONS.insert().values(account_id=account_id, status=status, ts_ns=time.time_ns())
+        await self._store.execute(row.values(reviewer=reviewer, note=note, callback_id=callback_id))
+        await self._ctx.sync()
+
+
+def _note(text: str, field: str = "note") -> str:
+    if not 0 < len(text.strip()) <= NOTE_CHARS_MAX or "\0" in text:
+        raise fault(field, f"needs 1 to {NOTE_CHARS_MAX} characters of text")
+    return text.strip()
+
+
+def _checked(profile: pb.Profile) -> bytes:
+    profile.DiscardUnknownFields()
+    for field, value in profile.ListFields():
+        if len(value) > FIELD_CHARS_MAX or "\0" in value:
+            raise fault(field.name, f"must be at most {FIELD_CHARS_MAX} characters of text")
+    if not words_of(profile.full_name):
+        raise fault("full_name", "is required")
+    if profile.birth_date:
+        try:
+            date.fromisoformat(profile.birth_date)
+        except ValueError:
+            raise fault("birth_date", f"{profile.birth_date!r} is not YYYY-MM-DD") from None
+    return profile.SerializeToString(deterministic=True)

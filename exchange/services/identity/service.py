@@ -1,0 +1,40 @@
+"""Definition of the identity service."""
+
+from __future__ import annotations
+
+from exchange.services.identity.config import Config
+from exchange.services.runtime import Context, Service
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Serve sign-in and KYC, and monitor transfers, as the one active copy."""
+    from exchange.api.v1.identity_service_pb2 import DESCRIPTOR
+    from exchange.services.identity.housekeeping import keep_house
+    from exchange.services.identity.kyc.screening import Screening
+    from exchange.services.identity.kyc.servicer import KycServicer
+    from exchange.services.identity.kyc.transfers import monitor_transfers
+    from exchange.services.identity.schema import MIGRATIONS
+    from exchange.services.identity.sign_in.servicer import SignInServicer
+
+    await ctx.lease()
+    store = await ctx.open_store(MIGRATIONS, ctx.config.database)
+    screening, apis = Screening(store, ctx.config.match_score), DESCRIPTOR.services_by_name
+    await screening.load()
+    await ctx.serve_grpc(
+        (apis["SignInService"], SignInServicer(ctx, store)),
+        (apis["KycService"], KycServicer(ctx, store, screening)),
+    )
+    ctx.spawn(screening.keep_screening())
+    ctx.spawn(keep_house(ctx, store))
+    ctx.ready()
+    await monitor_transfers(ctx, store)
+
+
+SERVICE = Service(
+    run,
+    Config,
+    summary="Sign-in, KYC reviews and AML alerts",
+    default=True,
+    extra="identity",
+    needs=("aiohttp", "alembic", "anyascii", "jwt", "rapidfuzz", "segno", "sqlalchemy"),
+)

@@ -1,0 +1,1 @@
+"""Sessions, and the two ways to obtain one: password with TOTP, and OpenID Connect."""

@@ -1,0 +1,115 @@
+"""Sessions: a short-lived access token in a replicated record, and a rotating refresh token.
+
+A refresh token is SESSION:FAMILY:SECRET. The family part stays the same, so any earlier token of
+the session is recognised as a reuse, which means that somebody has copied it.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+
+import msgspec
+from msgspec.structs import replace
+
+from exchange.api.v1.identity_service_pb2 import Session
+from exchange.client import ClientError
+from exchange.gateway.access.identities import (
+    SESSION_PREFIX,
+    SESSIONS,
+    Credential,
+    Identities,
+    hash_secret,
+    invalid_token,
+)
+from exchange.services.identity.config import Config
+from exchange.services.identity.schema import REFRESH_TOKENS as TOKENS
+from exchange.services.runtime import Context
+from exchange.services.runtime.store import Store
+
+USER_SESSIONS_MAX = 20
+OVERLAP_S = 30
+"""The previous access token stays valid for this long, for requests that are under way."""
+
+
+class Sessions:
+    """Opens, refreshes and ends sessions. Refusals are ClientFaults."""
+
+    def __init__(self, ctx: Context[Config], store: Store) -> None:
+        self._ctx, self._store = ctx, store
+        self._identities = Identities(ctx.records)
+
+    async def open(self, user: str, uid: str) -> Session:
+        """Start a session for an authenticated user."""
+        self._identities.active_user(user, uid)
+        await self.end_all(user, keep=USER_SESSIONS_MAX - 1)
+        key, family, now = (
+            SESSION_PREFIX + secrets.token_hex(11),
+            secrets.token_hex(16),
+            time.time(),
+        )
+        token, ends = f"{key}:{family}:{secrets.token_hex(32)}", now + self._ctx.config.session_s
+        hashes = {"family_hash": hash_secret(family), "token_hash": hash_secret(token)}
+        await self._store.execute(
+            TOKENS.insert().values(session=key, user=user, ends=ends, **hashes)
+        )
+        return await self._issue(key, Credential("", now, user=user, uid=uid), token, ends)
+
+    async def refresh(self, token: str) -> Session:
+        """Replace both tokens."""
+        key, family, *_ = *token.split(":"), ""
+        session = self._ctx.records.decoded(SESSIONS, key, Credential)
+        own = TOKENS.select().filter_by(session=key, family_hash=hash_secret(family))
+        rows = await self._store.rows(own) if session else []
+        if session is None or not rows or rows[0].ends <= time.time():
+            raise invalid_token("the session has ended; sign in again")
+        self._identities.active_user(session.user, session.uid)
+        successor = f"{key}:{family}:{secrets.token_hex(32)}"
+        if not await self._swap(key, token, successor):
+            await self.end(key)
+            raise invalid_token("this refresh token was used before, so the session has been ended")
+        try:
+            return await self._issue(key, session, successor, rows[0].ends)
+        except ClientError:
+            await self._swap(key, successor, token)  # the client can retry after the outage
+            raise
+
+    async def end(self, key: str) -> None:
+        """End one session everywhere."""
+        try:
+            await self._ctx.client.delete_record(SESSIONS, key)
+        except ClientError as error:
+            if error.reason != "UNKNOWN_RECORD":
+                raise
+        await self._store.execute(TOKENS.delete().filter_by(session=key))
+        await self._ctx.sync()
+
+    async def end_all(self, user: str, keep: int = 0) -> None:
+        """End a user's sessions, except the newest `keep`."""
+        newest_first = TOKENS.select().filter_by(user=user).order_by(TOKENS.c.ends.desc())
+        for row in await self._store.rows(newest_first.offset(keep)):
+            await self.end(row.session)
+
+    async def _swap(self, key: str, old: str, new: str) -> int:
+        current = TOKENS.update().filter_by(session=key, token_hash=hash_secret(old))
+        return await self._store.execute(current.values(token_hash=hash_secret(new)))
+
+    async def _issue(self, key: str, old: Credential, refresh_token: str, ends: float) -> Session:
+        ctx, secret, now = self._ctx, secrets.token_hex(32), time.time()
+        version = ctx.records.version(SESSIONS, key)
+        if old.sha256 and not version:
+            raise invalid_token("the session has ended; sign in again")
+        new = replace(
+            old,
+            sha256=hash_secret(secret),
+            expires=min(now + ctx.config.access_s, ends),
+            previous_sha256=old.sha256,
+            previous_expires=min(old.expires, now + OVERLAP_S),
+        )
+        await ctx.put_record(SESSIONS, key, msgspec.json.encode(new), version)
+        return Session(
+            user=new.user,
+            access_token=f"{key}:{secret}",
+            refresh_token=refresh_token,
+            expires_in=max(round(new.expires - now), 0),
+        )

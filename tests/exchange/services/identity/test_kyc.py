@@ -1,0 +1,143 @@
+"""KYC status, sanctions screening, provider callbacks, erasure and transfer alerts."""
+
+from __future__ import annotations
+
+import json
+from decimal import Decimal
+
+import pytest
+
+from exchange.api.v1 import identity_service_pb2 as pb
+from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
+from exchange.services.identity.config import AmlConfig
+from exchange.services.identity.kyc.name_index import NameIndex
+from exchange.services.identity.kyc.transfers import finding
+from exchange.services.runtime.webhooks import Signer
+from tests.conformance.postgres import postgres
+from tests.service_rig import eventually, refusal, venue
+
+SECRET = "the provider's secret"
+LISTED = "Vostok Primer Marine"
+
+
+@pytest.fixture(
+    scope="module", params=["sqlite", pytest.param("pg", marks=pytest.mark.conformance)]
+)
+def server(request):
+    if request.param == "sqlite":
+        yield ""
+    else:
+        with postgres() as url:
+            yield url
+
+
+@pytest.fixture
+async def v(tmp_path, server):
+    (tmp_path / "secret").write_text(SECRET)
+    config = {"identity": {"provider_secret_file": "secret", "database": server}}
+    async with venue(tmp_path, "identity", secure=True, config=config) as v:
+        api = await v.admin.service("identity", KycServiceStub)
+        v.kyc = lambda rpc, **fields: getattr(api, rpc)(getattr(pb, f"{rpc}Request")(**fields))
+        yield v
+        if server:
+            reset = "DROP SCHEMA public CASCADE; CREATE SCHEMA public"
+            await v.caught_up()
+            await v.context("identity").stores[0].write(lambda db: db.exec_driver_sql(reset))
+
+
+async def alerts(v):
+    return list((await v.kyc("ListAmlAlerts")).alerts)
+
+
+async def test_a_new_account_trades_and_withdraws_only_once_approved(v):
+    await v.admin.require_kyc()
+    await v.admin.create_account("alice", "new")
+    alice, account = v.client("alice"), {"member": "alice", "account": "new"}
+
+    async def trades(name="new"):
+        outcome = await alice.submit_order("ABC", "buy", 1, "99", account=name)
+        return not outcome.reports[0].reject_reason
+
+    def book(amount):
+        return v.admin.adjust_cash("alice", "new", "USD", amount, reason="wire")
+
+    await book("500")
+    assert (await trades(), await trades("alice")) == (False, True)
+    assert await refusal(book("-1")) == "KYC_REQUIRED"
+    assert await refusal(v.admin.update_account("alice", "new", "active")) == "KYC_REQUIRED"
+    assert [row.account for row in (await v.kyc("ListReviews", status="pending")).reviews] == [
+        "new"
+    ]
+    await v.kyc("DecideReview", status="Approved", note="checked", **account)
+    await book("-1")
+    assert await trades()
+
+    await v.kyc("DecideReview", status="suspended", note="doubt", **account)
+    assert not await trades()
+    await v.admin.update_account("alice", "new", "disabled")
+    await v.kyc("DecideReview", status="approved", note="cleared", **account)
+    assert not await trades()  # the operator's own block stays
+
+
+async def test_a_sanctions_match_holds_approval_and_is_erased_with_the_profile(v):
+    await v.kyc("SubmitProfile", member="bob", profile={"full_name": "Vostock Primer"})
+    await v.kyc("ImportSanctions", list="test", total=1, names=[{"name": LISTED}])
+    (alert,) = await eventually(lambda: alerts(v))
+    approval = {"member": "bob", "status": "approved", "note": "Vostock is another firm"}
+    assert await refusal(v.kyc("DecideReview", **approval)) == "FAILED_PRECONDITION"
+    await v.kyc("CloseAmlAlert", id=alert.id, note=approval["note"])
+    await v.kyc("DecideReview", **approval)
+    await v.kyc("EraseProfile", member="bob")
+    (review,) = (await v.kyc("ListReviews")).reviews
+    assert (review.status, review.profile.full_name, review.note) == ("approved", "", "")
+    stored = [path.read_bytes() for path in v.context("identity").data_dir.iterdir()]
+    assert b"Vostock" not in b"".join([*stored, (await v.admin.snapshot())[1]])
+
+
+async def test_a_callback_counts_once_and_only_if_signed_and_recent(v):
+    async def send(event_id, status, secret=SECRET, timestamp=""):
+        body = json.dumps({"member": "bob", "status": status}).encode()
+        headers = Signer(secret).headers(event_id, body, timestamp)
+        fields = {name.removeprefix("webhook-"): value for name, value in headers.items()}
+        return (await v.kyc("ApplyProviderResult", body=body, **fields)).status
+
+    assert await refusal(send("1", "approved", secret="x" * 20)) == "INVALID_TOKEN"
+    assert await refusal(send("1", "approved", timestamp="1000")) == "INVALID_TOKEN"
+    assert await send("1", "approved") == "approved"
+    assert await send("2", "pending") == await send("1", "approved") == "pending"
+    assert await send("3", "rejected") == await send("4", "approved") == "rejected"
+
+
+async def test_transfer_alerts_are_raised_once_across_a_restart(v):
+    for amounts in (("9000", "9500"), ("9900", "100", "-27000")):
+        await v.restart("identity")
+        for amount in amounts:
+            await v.admin.adjust_cash("bob", "bob", "EUR", amount, reason="wire")
+        await v.caught_up()
+    assert [(alert.kind, alert.detail.partition(" within")[0]) for alert in await alerts(v)] == [
+        ("structuring", "3 deposits below 10,000 total 28,400 EUR"),
+        ("in-and-out", "deposited 28,500 and withdrew 27,000 EUR"),
+    ]
+
+
+@pytest.mark.parametrize(
+    "amounts", ["100 100 100", "20000 20000 50", "20000 -1000", "-50000 20000 -1", "500 -500"]
+)
+def test_ordinary_transfers_raise_nothing(amounts):
+    assert finding(AmlConfig(), Decimal(10_000), [*map(Decimal, amounts.split())]) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("name", "matches"),
+    [
+        ("MARINE, Vóstok Primer", True),
+        ("Восток Пример", True),
+        ("VostokPrimer-Marine", True),
+        ("Wostok Marine", True),
+        ("Marine", False),
+        ("Harbour Marine", False),
+        ("...", False),
+    ],
+)
+def test_names_match_across_spellings(name, matches):
+    assert bool(NameIndex([LISTED]).search(name, 85)) is matches
