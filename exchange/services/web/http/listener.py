@@ -8,9 +8,10 @@ import ssl
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import cast
+from typing import Any, cast
 
 from aiohttp import web
+from aiohttp.http import HttpProcessingError
 
 from exchange.config.address import is_loopback
 from exchange.services.web.config import Config
@@ -67,6 +68,11 @@ class Connection(web.RequestHandler):
             self._counts[scope] -= 1
             if not self._counts[scope]:
                 del self._counts[scope]
+
+    def log_exception(self, *args: Any, **details: Any) -> None:
+        """Keep malformed HTTP, which is answered with 400, out of the error log."""
+        if not isinstance(details.get("exc_info"), HttpProcessingError):
+            super().log_exception(*args, **details)
 
     def _refuse(self, transport: asyncio.Transport, scope: str, limit: int) -> None:
         self._is_refused = True

@@ -49,6 +49,7 @@ def document() -> Schema:
         kind for kind in kinds if not isinstance(kind, Descriptor) and kind is not web.Response
     ]
     references, components = msgspec.json.schema_components(types, ref_template=REFERENCE)
+    _simplify_tuples(components)
     schemas = dict(zip(types, references, strict=True))
     schemas |= {kind: _message(kind, components) for kind in kinds if isinstance(kind, Descriptor)}
     paths: dict[str, Schema] = {}
@@ -66,6 +67,16 @@ def document() -> Schema:
             "securitySchemes": {"apiKey": bearer},
         },
     }
+
+
+def _simplify_tuples(node: object) -> None:
+    """Describe tuples of one type as plain arrays; OpenAPI tools handle prefixItems poorly."""
+    if isinstance(node, dict):
+        items = node.get("prefixItems")
+        if items and items.count(items[0]) == len(items):
+            node["items"] = node.pop("prefixItems")[0]
+        for child in node.values():
+            _simplify_tuples(child)
 
 
 def _operation(route: Route, takes: Schema, gives: Schema | None) -> Schema:
@@ -108,6 +119,8 @@ def _operation(route: Route, takes: Schema, gives: Schema | None) -> Schema:
             "properties": body,
             "required": [name for name in required if name in body],
         }
+        if example := getattr(route.takes, "EXAMPLE", None):
+            schema["examples"] = [example]
         operation["requestBody"] = {
             "required": bool(schema["required"]),
             "content": {"application/json": {"schema": schema}},

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated, Any, ClassVar
 
 import msgspec
 
@@ -51,6 +51,8 @@ class Amendable(Params, frozen=True, kw_only=True):
 
 class NewOrder(Amendable, frozen=True):
     """A new order. The default type is LIMIT, so a forgotten price is never a market order."""
+
+    EXAMPLE: ClassVar[object] = {"symbol": "ABC", "side": "BUY", "quantity": "10", "price": "99.5"}
 
     symbol: Name
     side: SideName

@@ -3,6 +3,8 @@ import { html, useId, useRef, useState } from "../lib/ui.js";
 const pairs = (options) =>
   Array.isArray(options) ? options.map((o) => [o, o]) : Object.entries(options);
 
+const ignoreHeldEnter = (event) => event.repeat && event.key === "Enter" && event.preventDefault();
+
 function Field({ field, value, onChange }) {
   const { name, label, type = "text", options, optional, placeholder, half } = field;
   const id = useId();
@@ -93,7 +95,7 @@ export function Form({
         Outcome unknown. Submit again unchanged to find out; it will not be applied twice.
       </p>`
     : html`<p class="notice down" role="alert">${error?.message}</p>`;
-  return html`<form onSubmit=${send}>
+  return html`<form onSubmit=${send} onKeyDown=${ignoreHeldEnter}>
     ${visible.map(control)} ${children} ${error && notice}
     <div class="buttons">
       ${onCancel && html`<button type="button" onClick=${onCancel}>Back</button>`}

@@ -32,11 +32,15 @@ function Lines({ series, width, height, step, formatX, formatY }) {
     html`<text x=${x(value)} y=${height - 6} text-anchor=${anchor}>${formatX(value)}</text>`;
   function line({ points, tone }) {
     const [startX, startY] = points[0];
+    const [endX, endY] = points.at(-1);
     const moves = points.map(([a, b]) => (step ? `H${x(a)}V${y(b)}` : `L${x(a)},${y(b)}`));
     const path = `M${x(startX)},${y(startY)}${moves.join("")}`;
     return html`<g class=${tone}
-      ><path class="area" d="${path}V${y(0)}H${x(startX)}Z" /><path class="line" d=${path}
-    /></g>`;
+      ><path class="area" d="${path}V${y(0)}H${x(startX)}Z" /><path
+        class="line"
+        d=${path}
+      />${!step && html`<circle cx=${x(endX)} cy=${y(endY)} r="2.5" fill="currentColor" />`}</g
+    >`;
   }
   const labels = Object.entries({ start: first, middle: (first + last) / 2, end: last });
   return [levels.map(gridLine), labels.map(xLabel), series.map(line)];

@@ -37,9 +37,9 @@ export function useShortcuts(actions) {
       if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("dialog")) return;
       if (event.target.matches("input, select, textarea")) {
         if (event.key === "Escape") event.target.blur();
-      } else if (latest.current[event.key]) {
+      } else if (latest.current[event.key.toLowerCase()]) {
         event.preventDefault();
-        latest.current[event.key]();
+        latest.current[event.key.toLowerCase()]();
       }
     }
     document.addEventListener("keydown", onKey);

@@ -25,6 +25,7 @@ function build(element, instrument, interval) {
       background: { color: color("panel") },
       textColor: color("muted"),
       fontSize: 11,
+      fontFamily: "Inter, sans-serif",
       attributionLogo: false,
     },
     localization: { locale: "en-US" },

@@ -28,7 +28,7 @@ export function Ladder({ book, instrument, orders, onPick }) {
   const spread = asks[0]?.price - bids[0]?.price;
   const middle = Number.isNaN(spread)
     ? html`<span class="muted">No ${bids.length ? "offers" : "bids"}</span>`
-    : html`<b>${format.number(asks[0].price - spread / 2, tickPlaces + 1, tickPlaces + 1)}</b>
+    : html`<b>${format.number(asks[0].price - spread / 2, tickPlaces, tickPlaces + 1)}</b>
         <span class="muted"
           >${spread > 0 ? `Spread ${format.number(spread, tickPlaces, tickPlaces)}` : "Crossed"}</span
         >`;
@@ -38,11 +38,17 @@ export function Ladder({ book, instrument, orders, onPick }) {
     <div class="bids" role="group" aria-label="Bids">${bids.map(level("BUY"))}</div>`;
 }
 
+/** Drop levels far from the rest, which would squeeze the chart. */
+function nearby(levels) {
+  const distance = ([price]) => Math.abs(price - levels[0][0]);
+  return levels.filter((level) => distance(level) <= 3 * distance(levels[levels.length >> 1]));
+}
+
 export function Depth({ instrument, orders, onPick }) {
   const book = useBook(instrument.symbol);
   const places = format.decimals(instrument.tickSize);
   function curve(name, tone, levels = []) {
-    const points = cumulative(levels).map(({ price, total }) => [Number(price), total]);
+    const points = cumulative(nearby(levels)).map(({ price, total }) => [Number(price), total]);
     return { name, tone, points: points.length ? [[points[0][0], 0], ...points] : [] };
   }
   const series = [curve("Bids", "up", book?.bids), curve("Offers", "down", book?.asks)];

@@ -102,6 +102,23 @@ function announce(order, instrument) {
   toast(`${what}: ${state}${filled}`, order.status === "CANCELED" ? "warn" : "info");
 }
 
+function Holdings({ instrument, portfolio }) {
+  const { symbol, baseAsset, currency } = instrument;
+  const balance = (asset) => portfolio.balances.find((row) => row.currency === asset) ?? {};
+  const position = portfolio.positions.find((row) => row.symbol === symbol);
+  const held = baseAsset ? balance(baseAsset).cash : position?.quantity;
+  const { equity = 0, unrealisedPnl = 0 } = balance(currency);
+  const amount = (value) => `${format.money(value, currency)} ${currency}`;
+  const values = {
+    Holding: `${format.quantity(held ?? 0, instrument)} ${baseAsset ?? symbol}`,
+    "Account equity": amount(equity),
+    "Unrealised P&L": html`<span class=${format.tone(unrealisedPnl)}
+      >${amount(unrealisedPnl)}</span
+    >`,
+  };
+  return html`<${Stats} values=${values} />`;
+}
+
 /** `picked` is the level last clicked in the ladder. */
 export function Ticket({ instrument, portfolio, picked }) {
   const { symbol, currency } = instrument;
@@ -160,5 +177,6 @@ export function Ticket({ instrument, portfolio, picked }) {
     >
       <${Stats} values=${summary} />
     <//>
+    ${portfolio && html`<${Holdings} instrument=${instrument} portfolio=${portfolio} />`}
   </div>`;
 }
