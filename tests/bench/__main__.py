@@ -25,6 +25,7 @@ from tests.bench.echo_bench import bench_echo
 from tests.bench.encryption_bench import bench_encryption
 from tests.bench.feed_bench import bench_feed
 from tests.bench.figures import Report
+from tests.bench.fix_bench import bench_fix
 from tests.bench.flow_bench import bench_flow
 from tests.bench.import_bench import bench_import
 from tests.bench.latency_bench import bench_latency
@@ -49,6 +50,7 @@ SECTIONS: dict[str, Bench] = {
     "pipeline": lambda report, where, quick: bench_pipeline(report, where, quick=quick),
     "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
+    "fix": lambda report, where, quick: bench_fix(report, where, quick=quick),
     "codec": lambda report, _, quick: bench_codec(report, quick=quick),
     "core": lambda report, _, quick: bench_core(report, quick=quick),
     "risk": lambda report, _, quick: bench_risk(report, quick=quick),

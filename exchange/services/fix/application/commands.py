@@ -1,0 +1,238 @@
+"""FIX order requests as commands of the API. Every function may raise RefusalError."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.client.decimals import INT64_MAX
+from exchange.model.instrument import Instrument
+from exchange.services.fix.application.values import (
+    CAPACITIES,
+    FLAGS,
+    ORD_TYPES,
+    PEGS,
+    SHORT_SALES,
+    SIDES,
+    TIMES_IN_FORCE,
+    RefusalError,
+    choice,
+    price,
+    required,
+    scales,
+    units,
+)
+from exchange.services.fix.protocol.codec import Message, timestamp_ns, whole_number
+from exchange.services.fix.protocol.tags import Tag, named
+
+# Ignoring one of these would execute another order than the one that was meant.
+_UNSUPPORTED = frozenset({168, 210, 388, 389, 516, 847, 1100})
+_SPECIAL = _UNSUPPORTED | {
+    *(15, 18, 99, 100, 110, 111, 126, 152, 211, 432, 528, 1084, 1094, 1138, 2362, 2964),
+    *(20001, 20002, 20003),
+}
+_TRAILING = "a"
+_INSTRUCTIONS: dict[str, int] = {**FLAGS, **dict.fromkeys((*PEGS, _TRAILING, "1", "5"), 0)}
+_PEG_PRICE_TYPES = {"2": "M", "4": "P", "5": "R", "8": _TRAILING}
+_TRAIL_UNITS = {"0": api.TRAIL_UNIT_PRICE, "1": api.TRAIL_UNIT_BASIS_POINTS}
+_STP_MODES = {
+    "1": api.STP_MODE_CANCEL_INCOMING,
+    "2": api.STP_MODE_CANCEL_RESTING,
+    "3": api.STP_MODE_CANCEL_BOTH,
+    "100": api.STP_MODE_ALLOW,
+    "101": api.STP_MODE_DECREMENT_AND_CANCEL,
+}
+
+
+class LiveOrder(NamedTuple):
+    """An open order's status, and what a replace cannot change."""
+
+    order_id: int
+    symbol: str
+    side: int
+    ord_type: int
+    time_in_force: int
+    flags: int
+    account: str
+    ord_status: int
+
+
+def new_order(message: Message, instrument: Instrument) -> pb.NewOrder:
+    """A NewOrderSingle."""
+    px, qty = scales(instrument)
+    get = message.get
+    order = pb.NewOrder(
+        cl_ord_id=message[11],
+        symbol=instrument.symbol,
+        side=choice(SIDES, 54, message[54]),
+        ord_type=choice(ORD_TYPES, 40, message[40]),
+        time_in_force=choice(TIMES_IN_FORCE, 59, get(59, "0")),
+        order_qty=units(38, get(38), qty),
+        price=price(44, get(44), px),
+        account=get(1),
+        flags=px.order_flags | SHORT_SALES.get(message[54], 0),
+    )
+    if not _SPECIAL.isdisjoint(message.tags) or message[40] == "P":
+        _add_instructions(order, message, instrument)
+        _add_expiry(order, message)
+        terms = _terms(order, message, instrument)
+        if terms.ByteSize():
+            order.terms.CopyFrom(terms)
+    return order
+
+
+def _add_instructions(order: pb.NewOrder, message: Message, instrument: Instrument) -> None:
+    if unsupported := _UNSUPPORTED.intersection(message):
+        text = f"{named(min(unsupported))} is not supported; leave it out"
+        raise RefusalError(text, api.REJECT_REASON_INSTRUCTION_NOT_SUPPORTED)
+    choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
+    for code in message.get(18, "").split():
+        order.flags |= choice(_INSTRUCTIONS, 18, code)
+    if message.get(Tag.PostOnlyReprice) == "Y":
+        order.flags = order.flags & ~api.ORDER_FLAG_POST_ONLY | api.ORDER_FLAG_POST_ONLY_REPRICE
+    books = {"LIT": 0, instrument.mic: 0, "DARK": api.ORDER_FLAG_DARK_BOOK}
+    order.flags |= choice(books, 100, message.get(100, "LIT").upper())
+    order.flags |= choice({"1": 0, "4": api.ORDER_FLAG_HIDDEN}, 1084, message.get(1084, "1"))
+    if capacity := message.get(528):
+        order.flags |= choice(CAPACITIES, 528, capacity)
+    if mode := message.get(2964):
+        order.stp_mode = choice(_STP_MODES, 2964, mode)
+
+
+def _add_expiry(order: pb.NewOrder, message: Message) -> None:
+    for tag, time_of_day in ((432, "-23:59:59.999"), (126, "")):
+        if tag in message:
+            ns = timestamp_ns(message[tag] + time_of_day)
+            if ns is None or not 0 < ns <= INT64_MAX:
+                raise RefusalError(f"{named(tag)} {message[tag]} is not a date from 1970 to 2261")
+            order.expire_time.FromNanoseconds(ns)
+
+
+def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.OrderTerms:
+    px, qty = scales(instrument)
+    get = message.get
+    shown = 1138 if Tag.DisplayQty in message else 111
+    terms = api.OrderTerms(
+        stop_price=price(99, get(99), px),
+        min_qty=units(110, get(110), qty),
+        display_qty=units(shown, get(shown), qty),
+        stp_group=_number(message, 2362, digits_max=9),
+        oco_cl_ord_id=get(Tag.OcoClOrdID),
+        parent_cl_ord_id=get(Tag.ParentClOrdID),
+        cash_qty=get(152),
+    )
+    if shown in message and not terms.display_qty:
+        order.flags |= api.ORDER_FLAG_HIDDEN
+    follows = {*get(18, "").split()} & {*PEGS, _TRAILING}
+    if Tag.PegPriceType in message:
+        follows.add(choice(_PEG_PRICE_TYPES, 1094, message[1094]))
+    if len(follows) > 1:
+        raise RefusalError(f"the order names the pegs {' '.join(sorted(follows))}; choose one")
+    if _TRAILING in follows:
+        choice(dict.fromkeys("P34"), 40, message[40])
+        has_limit = Tag.Price in message or message[40] == "4"
+        order.ord_type = (
+            api.ORD_TYPE_TRAILING_STOP_LIMIT if has_limit else api.ORD_TYPE_TRAILING_STOP
+        )
+        terms.trail_unit = choice(_TRAIL_UNITS, 836, get(836, "0"))
+        decimals = px.decimals if terms.trail_unit == api.TRAIL_UNIT_PRICE else 0
+        terms.trail = abs(units(211, required(message, 211), decimals))
+        return terms
+    choice({"0": 0}, 836, get(836, "0"))
+    terms.peg_offset = units(211, get(211), px.decimals)
+    if follows:
+        terms.peg = PEGS[follows.pop()]
+    if order.ord_type == api.ORD_TYPE_PEGGED:
+        terms.peg_limit, order.price = order.price, 0
+    return terms
+
+
+def cancel(message: Message) -> pb.CancelOrder:
+    """An OrderCancelRequest."""
+    orig_cl_ord_id, order_id = target(message, 41)
+    return pb.CancelOrder(cl_ord_id=message[11], orig_cl_ord_id=orig_cl_ord_id, order_id=order_id)
+
+
+def target(message: Message, tag: int) -> tuple[str, int]:
+    """The order that a request names: by client order id in `tag`, else by OrderID."""
+    if Tag.OrderID in message and message.get(tag, "NONE") == "NONE":
+        return "", _number(message, 37)
+    return required(message, tag), 0
+
+
+def replace(
+    message: Message, instrument: Instrument, order: LiveOrder, now: api.Order | None
+) -> pb.ReplaceOrder:
+    """An OrderCancelReplaceRequest. `now` is needed unless the request `is_plain`."""
+    required(message, 54)
+    required(message, 40)
+    new = new_order(message, instrument)
+    # Stops and market-to-limit orders become limit orders; either type may be repeated.
+    is_limit_now = {order.ord_type, new.ord_type} in (
+        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET_TO_LIMIT},
+        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_STOP_LIMIT},
+    ) and not (now and now.is_waiting)
+    old = now.terms if now else api.OrderTerms()
+    for tag, is_same in (
+        (55, message.get(55) == order.symbol),
+        (54, new.side == order.side),
+        (40, new.ord_type == order.ord_type or is_limit_now),
+        (59, new.time_in_force == order.time_in_force),
+        (1, new.account == order.account),
+        (18, new.terms.peg == old.peg),
+        (110, new.terms.min_qty == old.min_qty),
+        (211, new.terms.trail_unit == old.trail_unit),
+        *((tag, now and new.expire_time == now.expire_time) for tag in (126, 432)),
+    ):
+        if tag in message and not is_same:
+            raise RefusalError(f"a replace cannot change {named(tag)}; cancel and enter the order")
+    repriced = api.ORDER_FLAG_POST_ONLY if order.flags & api.ORDER_FLAG_POST_ONLY_REPRICE else 0
+    if new.flags & ~(order.flags | repriced):
+        raise RefusalError("a replace cannot add an instruction; cancel and enter the order")
+    for tag, value in ((38, new.order_qty), (44, new.price or new.terms.peg_limit)):
+        if tag in message and not value:  # the API would take 0 for "unchanged"
+            raise RefusalError(f"{named(tag)} must not be 0 in a replace")
+    orig_cl_ord_id, order_id = target(message, 41)
+    command = pb.ReplaceOrder(
+        cl_ord_id=new.cl_ord_id,
+        orig_cl_ord_id=orig_cl_ord_id,
+        order_id=order_id,
+        order_qty=new.order_qty,
+        price=new.price,
+    )
+    for name in ("stop_price", "trail", "peg_limit", "display_qty"):
+        if (value := getattr(new.terms, name)) and value != getattr(old, name):
+            setattr(command.terms, name, value)
+    if Tag.PegOffsetValue in message and new.terms.peg_offset != old.peg_offset:
+        command.terms.peg_offset = new.terms.peg_offset
+    if new.flags & api.ORDER_FLAG_PRICE_SCALED:
+        command.terms.price_scaled = True
+    return command
+
+
+_TERMS = frozenset({99, 110, 111, 126, 211, 432, 1094, 1138})
+
+
+def is_plain(message: Message, order: LiveOrder) -> bool:
+    """Whether a replace can be translated without the order's present terms."""
+    return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
+
+
+def mass_cancel(message: Message) -> pb.MassCancel:
+    """An OrderMassCancelRequest."""
+    by_symbol = choice({"1": True, "7": False}, 530, message[530])
+    return pb.MassCancel(
+        cl_ord_id=message[11],
+        symbol=required(message, 55) if by_symbol else "",
+        account=message.get(1),
+        side=choice(SIDES, 54, message[54]) if Tag.Side in message else None,
+    )
+
+
+def _number(message: Message, tag: int, digits_max: int = 18) -> int:
+    value = whole_number(message.get(tag, "0"), digits_max)
+    if value is None:
+        text = f"{named(tag)} {message[tag][:50]!r} is not a number of up to {digits_max} digits"
+        raise RefusalError(text)
+    return value

@@ -1,0 +1,236 @@
+"""Follow the member's execution stream, and report what belongs to this FIX session.
+
+The stream is the only source of reports, so its position says what has been reported. An order
+belongs to the FIX session if one of its order sessions at the exchange entered it. Reading stops
+at a disconnect and resumes at the next logon.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import aclosing
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.client import NotFoundError, OverloadedError, SeqNotAvailableError, UnavailableError
+from exchange.services.fix.application.commands import LiveOrder
+from exchange.services.fix.application.peer import Peer, newest_seq
+from exchange.services.fix.application.quotes import QuoteRequest
+from exchange.services.fix.application.rejects import reject
+from exchange.services.fix.application.reports import ORD_STATUS, Reporter
+from exchange.services.fix.protocol.codec import Message, timestamp
+from exchange.services.fix.protocol.session import State
+
+RETRY_S = 0.5
+LIVE_ORDERS_MAX = 50_000
+"""Open orders cached per session. A replace of any other order asks the exchange first."""
+
+_ACKNOWLEDGED = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_REPLACED})
+_REFUSED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
+_DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
+
+
+class Executions:
+    """See the module docstring.
+
+    Attributes:
+        waiting: requests whose answer is expected on the stream, by client order id.
+        answered: set when `waiting` has shrunk.
+        order_sessions: ids of the order sessions that this FIX session has opened.
+        live: its open orders by client order id.
+    """
+
+    def __init__(self, peer: Peer) -> None:
+        self._peer = peer
+        self.reporter = Reporter(peer)
+        self.waiting: dict[str, Message] = {}
+        self.answered = asyncio.Event()
+        self.order_sessions = peer.journal.notes("order_sessions")
+        self.live: dict[str, LiveOrder] = {}
+        self._quotes: dict[str, QuoteRequest] = {}
+
+    async def follow(self, *, to_present: bool = False) -> None:
+        """Report events for ever, or up to the present. Several calls may run at once."""
+        peer, journal = self._peer, self._peer.journal
+        while True:
+            try:
+                end = await newest_seq(peer.client) if to_present else None
+                async with aclosing(peer.client.execution_pages(journal.event_seq + 1)) as pages:
+                    async for page in pages:
+                        await self._take(page)
+                        if end is not None and page.seq >= end:
+                            return
+                        await peer.connection.writable.wait()
+            except (UnavailableError, OverloadedError):
+                await asyncio.sleep(RETRY_S)
+            except SeqNotAvailableError as error:
+                self._skip(error)
+
+    async def take_repeat(self, result: pb.CommandResult) -> None:
+        """Answer a request from a result that says that the exchange knew it already."""
+        if result.reports:
+            report = result.reports[0]
+            self._on_refusal(report, (await self._originals([report])).get(report.cl_ord_id))
+        else:
+            self._on_mass_cancel(result.mass_cancel_report)
+        self.answered.set()
+
+    def _skip(self, error: SeqNotAvailableError) -> None:
+        peer, journal = self._peer, self._peer.journal
+        if journal.event_seq > error.newest_seq:
+            text = "the exchange was restored to an earlier state"
+            journal.event_seq = error.newest_seq
+            self.live.clear()
+            self.reporter.forget()
+            for session_id in list(self.order_sessions):
+                self.order_sessions.put(session_id, None)
+        else:
+            text = "the exchange no longer keeps all events since this session's last report"
+            journal.event_seq = max(journal.event_seq, error.oldest_seq - 1)
+        text += "; reconcile with OrderMassStatusRequest and TradeCaptureReportRequest"
+        peer.send("B", (148, "Reports may be missing"), (33, 1), (58, text))
+        for key in list(self.waiting):
+            self.answer(key, "outcome unknown")
+            peer.send("B", (148, "Outcome unknown"), (33, 1), (58, f"check request {key}"))
+        self.answered.set()
+
+    async def _take(self, page: pb.SubscribeExecutionsResponse) -> None:
+        peer, reports = self._peer, list(page.reports)
+        await peer.know({report.symbol for report in reports})
+        originals = await self._originals(reports)
+        if peer.session.state is State.CLOSED and not peer.journal.unanswered:
+            await asyncio.Future()  # left for the next logon, which may reset the sequence
+        # No await from here on: the reports and the position must reach the same commit.
+        start = peer.journal.event_seq
+        rows: list[pb.ExecutionReport | pb.MassCancelReport] = [*page.mass_cancel_reports, *reports]
+        if len(rows) > len(reports):
+            rows.sort(key=lambda row: row.exec_id)
+        if rows and rows[0].exec_id <= start:
+            rows = [row for row in rows if row.exec_id > start]
+        terms = {report.exec_id: report for report in reports if report.HasField("terms")}
+        for row in rows:
+            if isinstance(row, pb.MassCancelReport):
+                self._on_mass_cancel(row)
+            elif row.poss_dup or row.exec_type in _REFUSED:
+                self._on_refusal(row, originals.get(row.cl_ord_id))
+            else:
+                self._on_event(row, terms)
+        peer.journal.event_seq = max(start, page.seq)
+        self.answered.set()
+
+    async def _originals(self, reports: list[pb.ExecutionReport]) -> dict[str, api.Order]:
+        """The orders whose client order ids were used again."""
+        found = {}
+        for report in reports:
+            is_duplicate = report.poss_dup or report.reject_reason == _DUPLICATE
+            if is_duplicate and (key := report.cl_ord_id) in self.waiting:
+                try:
+                    found[key] = await self._peer.client.get_order(key)
+                except NotFoundError:
+                    continue  # the id was that of a request without an order
+        return found
+
+    def expect(self, request: Message, quotes: QuoteRequest | None) -> None:
+        """Wait for the answer to a request, or to each side of its quotes."""
+        for key in quotes.open if quotes else (request[11],):
+            self.waiting[key] = request
+            if quotes:
+                self._quotes[key] = quotes
+
+    def expect_nothing(self) -> None:
+        """Stop waiting. The requests stay unanswered."""
+        self.waiting.clear()
+        self._quotes.clear()
+
+    def answer(self, key: str, problem: str = "") -> Message | None:
+        """Stop waiting for a command. Returns its request if the caller must now answer that."""
+        request = self.waiting.pop(key, None)
+        if request is None:
+            return None
+        if quotes := self._quotes.pop(key, None):
+            quotes.settle(key, problem)
+            if quotes.open:
+                return None
+            quotes.acknowledge(self._peer)
+        self._peer.journal.unanswered.pop(request.raw, None)
+        return None if quotes else request
+
+    def _on_event(self, report: pb.ExecutionReport, terms: dict[int, pb.ExecutionReport]) -> None:
+        kind, key, former = report.exec_type, report.cl_ord_id, report.orig_cl_ord_id
+        is_own = report.session_id in self.order_sessions
+        answers = former or (is_own and kind == api.EXEC_TYPE_NEW)
+        request = self.answer(key) if answers else None
+        if not (is_own or request or self._peer.login.drop_copy):
+            self.reporter.observe(report)
+            return
+        if former or not report.leaves_qty:
+            self.live.pop(former or key, None)
+        elif key in self.live:
+            self.live[key] = live_order(report)
+        if kind in _ACKNOWLEDGED:
+            if is_own and len(self.live) < LIVE_ORDERS_MAX:
+                self.live[key] = live_order(report)
+            # The API reports an order's terms separately, right after its acknowledgement.
+            following = terms.get(report.exec_id + 1) if terms else None
+            if following is not None and following.order_id == report.order_id:
+                self.reporter.note_terms(terms.pop(following.exec_id))
+        elif report.HasField("terms"):
+            if report.exec_id not in terms:
+                return
+            self.reporter.note_terms(report)
+        self.reporter.report(report)
+
+    def _on_refusal(self, report: pb.ExecutionReport, original: api.Order | None) -> None:
+        peer, reason, text = self._peer, report.reject_reason, report.text
+        is_duplicate = report.poss_dup or reason == _DUPLICATE
+        is_order = report.exec_type == api.EXEC_TYPE_REJECTED and not report.poss_dup
+        if is_order and report.session_id not in self.order_sessions:
+            if peer.login.drop_copy and not is_duplicate:
+                self.reporter.report(report)
+            return
+        if (request := self.answer(report.cl_ord_id, report.text)) is None:
+            return
+        if is_duplicate:
+            reason, text = (
+                _DUPLICATE,
+                f"ClOrdID (11) {report.cl_ord_id} has been used; choose another",
+            )
+        if original is not None and report.poss_dup and "Y" in {request.get(97), request.get(43)}:
+            self.reporter.status(original)
+        elif original is not None and request[35] == "D":
+            original.cl_ord_id = report.cl_ord_id
+            self.reporter.status(original, (103, 6), (58, text), exec_type="8")
+        else:
+            status = ORD_STATUS[report.ord_status]
+            event, order_id = report.exec_id, report.order_id
+            reject(peer, request, reason, text, event=event, order_id=order_id, status=status)
+
+    def _on_mass_cancel(self, report: pb.MassCancelReport) -> None:
+        peer, moment = self._peer, report.transact_time
+        if (request := self.answer(report.cl_ord_id, report.text)) is None:
+            return
+        if report.poss_dup or request[35] != "q":
+            text = f"ClOrdID (11) {report.cl_ord_id} has been used; choose another"
+            reject(peer, request, _DUPLICATE, text)
+            return
+        peer.send(
+            "r",
+            *((11, report.cl_ord_id), (37, f"M{report.exec_id}")),
+            *((1369, None if peer.is_fix44 else report.exec_id), (530, request[530])),
+            *((531, request[530]), (533, report.canceled_count), (55, report.symbol)),
+            *((54, request.get(54)), (60, timestamp(moment.seconds, moment.nanos))),
+        )
+
+
+def live_order(order: pb.ExecutionReport | api.Order) -> LiveOrder:
+    """What is cached of an order."""
+    return LiveOrder(
+        order.order_id,
+        order.symbol,
+        order.side,
+        order.ord_type,
+        order.time_in_force,
+        order.flags,
+        order.account,
+        order.ord_status,
+    )

@@ -1,0 +1,58 @@
+"""OrderStatusRequest and OrderMassStatusRequest."""
+
+from __future__ import annotations
+
+from exchange.api.v1.common_pb2 import REJECT_REASON_UNKNOWN_ORDER
+from exchange.services.fix.application.order_entry import OrderEntry
+from exchange.services.fix.application.peer import Desk, Peer
+from exchange.services.fix.application.rejects import gateway_id, no_order
+from exchange.services.fix.application.values import SIDES, RefusalError, choice
+from exchange.services.fix.protocol.codec import Field, Message
+from exchange.services.runtime import Permission
+
+REPORTS_AT_ONCE = 200
+
+
+class OrderStatus(Desk):
+    """Reports on any of the member's orders, however they were entered."""
+
+    permissions = dict.fromkeys(("H", "AF"), Permission.MEMBER_READ)
+
+    def __init__(self, peer: Peer, orders: OrderEntry) -> None:
+        super().__init__(peer)
+        self._orders = orders
+        self._reporter = orders.executions.reporter
+
+    async def handle(self, message: Message) -> None:
+        """Answer with one ExecutionReport per order."""
+        await self._orders.executions.follow(to_present=True)  # missed reports come first
+        if message[35] == "AF":
+            await self._mass_status(message)
+            return
+        try:
+            self._reporter.status(await self._orders.find(message, 11), (790, message.get(790)))
+        except RefusalError as error:
+            self._none(message, str(error), (790, message.get(790)))
+
+    async def _mass_status(self, message: Message) -> None:
+        peer = self.peer
+        by_symbol = choice({"1": True, "7": False, "8": False}, 585, message[585])
+        symbol = (await peer.instrument(message)).symbol if by_symbol else ""
+        side = choice(SIDES, 54, code) if (code := message.get(54)) else None
+        await self._orders.settle()
+        orders = await peer.client.list_orders(
+            symbol=symbol, live_only=True, account=message.get(1, "")
+        )
+        orders = [order for order in orders if side in {None, order.side}]
+        await peer.know({order.symbol for order in orders})
+        common = (584, message[584]), (911, len(orders))
+        if not orders:
+            self._none(message, "no open orders", *common, (912, "Y"))
+        for number, order in enumerate(orders, 1):
+            self._reporter.status(order, *common, (912, "Y" if number == len(orders) else "N"))
+            if number % REPORTS_AT_ONCE == 0:
+                await peer.pace()
+
+    def _none(self, message: Message, text: str, *extra: Field) -> None:
+        body = no_order(message, "I", REJECT_REASON_UNKNOWN_ORDER, text)
+        self.peer.send("8", (17, gateway_id()), *extra, *body)

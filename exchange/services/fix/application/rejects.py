@@ -1,0 +1,82 @@
+"""The negative answer to each kind of order request."""
+
+from __future__ import annotations
+
+import time
+import uuid
+
+from exchange.model.reject import RejectReason as R
+from exchange.services.fix.application.peer import Peer
+from exchange.services.fix.protocol.codec import Field, Message, timestamp
+
+OTHER = 99
+_ORD_REJ_REASONS = {
+    1: (R.UNKNOWN_SYMBOL, R.INSTRUMENT_RETIRED),
+    2: (R.EXCHANGE_CLOSED, R.INSTRUMENT_HALTED, R.HALTED_UNTIL_NEXT_DAY),
+    3: (
+        *(R.ABOVE_MAX_ORDER_QTY, R.ABOVE_MAX_ORDER_NOTIONAL, R.POSITION_LIMIT_EXCEEDED),
+        *(R.CREDIT_LIMIT_EXCEEDED, R.INSUFFICIENT_CASH, R.INSUFFICIENT_POSITION),
+        *(R.INSUFFICIENT_MARGIN, R.CONCENTRATION_EXCEEDED, R.MARKET_IMPACT_TOO_LARGE),
+    ),
+    4: (R.AUCTION_MISSED,),
+    5: (R.UNKNOWN_ORDER,),
+    6: (R.DUPLICATE_CL_ORD_ID,),
+    11: (R.INSTRUCTION_NOT_SUPPORTED, R.INVALID_COMBINATION, R.TIME_IN_FORCE_NOT_IN_PHASE),
+    13: (R.INVALID_QUANTITY, R.QUANTITY_NOT_A_LOT_MULTIPLE, R.BELOW_MIN_ORDER_QTY),
+    15: (R.UNKNOWN_ACCOUNT,),
+}
+ORD_REJ_REASON: dict[int, int] = {
+    reason: code for code, reasons in _ORD_REJ_REASONS.items() for reason in reasons
+}
+_CXL_REJ_REASON: dict[int, int] = {R.TOO_LATE: 0, R.UNKNOWN_ORDER: 1, R.DUPLICATE_CL_ORD_ID: 6}
+_MASS_REJ_REASON: dict[int, int] = {R.INSTRUCTION_NOT_SUPPORTED: 0, R.UNKNOWN_SYMBOL: 1}
+
+
+def gateway_id() -> str:
+    """A unique id for a report that no event of the exchange stands behind."""
+    return f"G{uuid.uuid4().hex[1:]}"
+
+
+def no_order(request: Message, exec_type: str, reason: int, text: str) -> list[Field]:
+    """The fields of an ExecutionReport about an order that does not exist."""
+    get = request.get
+    return [
+        *((37, "NONE"), (11, get(11)), (150, exec_type), (39, 8), (1, get(1))),
+        *((55, get(55, "[N/A]")), (54, get(54, 7)), (38, get(38)), (44, get(44))),
+        *((151, 0), (14, 0), (6, 0), (60, timestamp(time.time()))),
+        *((103, ORD_REJ_REASON.get(reason, OTHER)), (58, text)),
+    ]
+
+
+def reject(
+    peer: Peer,
+    request: Message,
+    reason: int,
+    text: str,
+    *,
+    event: int = 0,
+    order_id: int = 0,
+    status: str = "8",
+) -> None:
+    """Send the rejection of a request. `event` is its sequence number at the exchange, if any."""
+    report_id = event or gateway_id()
+    match request[35]:
+        case "D":
+            peer.send("8", (17, report_id), *no_order(request, "8", reason, text))
+        case "F" | "G" as msg_type:
+            peer.send(
+                "9",
+                *((37, order_id or "NONE"), (11, request[11]), (41, request.get(41, "NONE"))),
+                *((39, status), (434, 1 if msg_type == "F" else 2)),
+                *((102, _CXL_REJ_REASON.get(reason, OTHER)), (58, text)),
+            )
+        case "q":
+            peer.send(
+                "r",
+                *((11, request[11]), (37, "NONE"), (1369, None if peer.is_fix44 else report_id)),
+                *((530, request[530]), (531, 0), (532, _MASS_REJ_REASON.get(reason, OTHER))),
+                (58, text),
+            )
+        case _:
+            code = 1 if reason == R.UNKNOWN_SYMBOL else OTHER
+            peer.send("b", (117, request.get(117)), (297, 5), (300, code), (58, text))

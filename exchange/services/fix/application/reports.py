@@ -1,0 +1,276 @@
+"""Reports of the API as FIX ExecutionReports that follow the order state matrices.
+
+The API differs in three ways. A bust or correction leaves the order's quantities unchanged, a
+replace down to the executed quantity is a cancel, and both sides of a trade share one id.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1.order_service_pb2 import ExecutionReport
+from exchange.model.price_scale import PriceScale
+from exchange.services.fix.application.peer import Peer
+from exchange.services.fix.application.rejects import ORD_REJ_REASON, OTHER, gateway_id
+from exchange.services.fix.application.values import (
+    CAPACITIES,
+    FLAGS,
+    ORD_TYPES,
+    PEGS,
+    SHORT_SALES,
+    TIMES_IN_FORCE,
+    code_of,
+    decimal,
+    price_text,
+    scales,
+)
+from exchange.services.fix.protocol.codec import Field, clean, fields, timestamp
+
+ORD_STATUS: dict[int, str] = {
+    api.ORD_STATUS_UNSPECIFIED: "8",
+    api.ORD_STATUS_NEW: "0",
+    api.ORD_STATUS_PARTIALLY_FILLED: "1",
+    api.ORD_STATUS_FILLED: "2",
+    api.ORD_STATUS_CANCELED: "4",
+    api.ORD_STATUS_REJECTED: "8",
+    api.ORD_STATUS_EXPIRED: "C",
+    api.ORD_STATUS_SUSPENDED: "9",
+}
+EXEC_TYPES: dict[int, str] = {
+    api.EXEC_TYPE_NEW: "0",
+    api.EXEC_TYPE_TRADE: "F",
+    api.EXEC_TYPE_CANCELED: "4",
+    api.EXEC_TYPE_REPLACED: "5",
+    api.EXEC_TYPE_REJECTED: "8",
+    api.EXEC_TYPE_EXPIRED: "C",
+    api.EXEC_TYPE_RESTATED: "D",
+    api.EXEC_TYPE_TRADE_CANCEL: "H",
+    api.EXEC_TYPE_TRADE_CORRECT: "G",
+    api.EXEC_TYPE_TRIGGERED: "L",
+}
+_ORD_TYPE = {value: code for code, value in ORD_TYPES.items()}
+_TIME_IN_FORCE = {value: code for code, value in TIMES_IN_FORCE.items()}
+_PEG = {value: code for code, value in PEGS.items()}
+_REPRICED, _PARTIAL_DECLINE, _EXCHANGE_OPTION = 3, 5, 8
+_RESTATEMENT_REASONS = {
+    api.CANCEL_REASON_CORPORATE_ACTION: 0,
+    api.CANCEL_REASON_UNSPECIFIED: _REPRICED,
+    api.CANCEL_REASON_PEG_REPRICED: _REPRICED,
+    api.CANCEL_REASON_POST_ONLY_REPRICED: _REPRICED,
+    api.CANCEL_REASON_AUCTION_PRICED: _REPRICED,
+    api.CANCEL_REASON_BAND_REPRICED: _REPRICED,
+    api.CANCEL_REASON_SELF_TRADE_PREVENTION: _PARTIAL_DECLINE,
+    api.CANCEL_REASON_REDUCE_ONLY_POSITION: _PARTIAL_DECLINE,
+}
+_NO_TERMS = api.OrderTerms()
+
+OrderState = ExecutionReport | api.Order
+
+
+class Adjustment(NamedTuple):
+    """By how much FIX shows an order's figures lower than the API does."""
+
+    cum_qty: int = 0
+    notional: str = "0"  # may exceed 64 bits
+    order_qty: int = 0
+
+
+def exec_id(report: ExecutionReport) -> str:
+    """The ExecID of a fill, bust or correction: the same on every session and gateway."""
+    if report.exec_type == api.EXEC_TYPE_TRADE:
+        return fill_id(report)
+    return f"{report.exec_id}{'B' if report.side == api.SIDE_BUY else 'S'}"
+
+
+def fill_id(report: ExecutionReport) -> str:
+    """The ExecID of the original fill of this side of a trade."""
+    return f"T{report.trade_id}{'B' if report.side == api.SIDE_BUY else 'S'}"
+
+
+def commission(report: ExecutionReport) -> list[Field]:
+    """The fee of a fill as an absolute amount; negative for a rebate."""
+    if not report.commission:
+        return []
+    return [(12, report.commission), (13, 3), (479, report.commission_currency)]
+
+
+class Reporter:
+    """Writes the ExecutionReports of one session."""
+
+    def __init__(self, peer: Peer) -> None:
+        self._peer = peer
+        self._send = peer.session.send
+        self._terms = peer.journal.notes("terms")
+        self._adjustments = peer.journal.notes("adjustments")
+        self._corrections = peer.journal.notes("corrections")
+
+    def forget(self) -> None:
+        """Drop what is known of orders, because their ids will be used again."""
+        for notes in (self._terms, self._adjustments, self._corrections):
+            for key in list(notes):
+                notes.put(key, None)
+
+    def adjustment(self, order_id: int) -> Adjustment:
+        """How an order's figures differ between FIX and the API."""
+        return Adjustment(*self._adjustments.get(order_id, ()))
+
+    def note_terms(self, report: ExecutionReport) -> None:
+        """Remember an order's terms, which the API reports only when they change."""
+        self._terms.put(report.order_id, report.terms.SerializeToString())
+
+    def observe(self, report: ExecutionReport) -> None:
+        """Follow an event of any of the member's orders, also one that is not reported here."""
+        if report.exec_type in {api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT}:
+            qty, notional = report.last_qty, report.last_qty * report.last_px
+            if report.exec_type == api.EXEC_TYPE_TRADE_CORRECT:
+                qty = report.former_last_qty - qty
+                notional = report.former_last_qty * report.former_last_px - notional
+            old = self.adjustment(report.order_id)
+            declined = old.order_qty + (qty if report.leaves_qty else 0)
+            new = Adjustment(old.cum_qty + qty, str(int(old.notional) + notional), declined)
+            self._adjustments.put(report.order_id, new)
+        elif report.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
+            old = self.adjustment(report.order_id)
+            declined = report.order_qty - report.cum_qty + old.cum_qty
+            self._adjustments.put(report.order_id, old._replace(order_qty=declined))
+
+    def report(self, report: ExecutionReport) -> None:
+        """Send the report of an event."""
+        kind = EXEC_TYPES[report.exec_type]
+        if kind == "0":
+            self._send("8", f"17={report.exec_id}\x01150=0\x01{self._order(report)}")
+            return
+        if kind == "F":
+            self._send(
+                "8", f"17={fill_id(report)}\x01150=F\x01{self._order(report)}{self._fill(report)}"
+            )
+        elif kind in "GH":
+            self._amend_trade(report, kind)
+        else:
+            self.observe(report)
+            self._send("8", self._change(report, kind) + self._order(report))
+        if not report.leaves_qty and report.order_id in self._terms:
+            self._terms.put(report.order_id, None)
+
+    def status(self, order: api.Order, *extra: Field, exec_type: str = "I") -> None:
+        """Send the present state of an order."""
+        head = fields((17, gateway_id()), (150, exec_type), *extra)
+        self._send("8", head + self._order(order, order.terms))
+
+    def _change(self, report: ExecutionReport, kind: str) -> str:
+        reason, text = report.cancel_reason, report.text
+        code: Field = (378, None)
+        if reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
+            kind = "5"
+        elif reason and reason != api.CANCEL_REASON_REQUESTED:
+            text = api.CancelReason.Name(reason).removeprefix("CANCEL_REASON_")
+        if kind == "8":
+            code = (103, ORD_REJ_REASON.get(report.reject_reason, OTHER))
+        elif kind == "D":
+            code = (378, _RESTATEMENT_REASONS.get(reason, _EXCHANGE_OPTION))
+        elif kind == "L" and self._peer.is_fix44:
+            kind, code, text = "D", (378, _EXCHANGE_OPTION), "TRIGGERED"
+        return fields(
+            (17, report.exec_id), (150, kind), (41, report.orig_cl_ord_id), code, (58, text)
+        )
+
+    def _amend_trade(self, report: ExecutionReport, kind: str) -> None:
+        before = self.adjustment(report.order_id).order_qty
+        self.observe(report)
+        freed = max(0, self.adjustment(report.order_id).order_qty - before)
+        key, own_id = report.trade_id * 2 + (report.side == api.SIDE_BUY), exec_id(report)
+        refers_to = self._corrections.get(key, fill_id(report))
+        self._corrections.put(key, own_id if kind == "G" else None)
+        head = fields((17, own_id), (19, refers_to), (150, kind), (58, report.text))
+        self._send("8", head + self._order(report, freed=freed) + self._fill(report))
+        if freed:  # the matrices reopen this quantity, but it does not return to the book
+            head = fields((17, f"{own_id}R"), (150, "D"), (378, _PARTIAL_DECLINE))
+            self._send("8", head + self._order(report))
+
+    def _scales(self, symbol: str) -> tuple[PriceScale, int]:
+        instrument = self._peer.ctx.directory.instrument_by_symbol(symbol)
+        return (
+            scales(instrument) if instrument else (PriceScale(), 0)
+        )  # a reject for an unknown symbol
+
+    def _fill(self, report: ExecutionReport) -> str:
+        px, qty = self._scales(report.symbol)
+        text = (
+            f"32={decimal(report.last_qty, qty)}\x0131={price_text(report.last_px, px)}\x01"
+            f"527={report.trade_id}\x01"
+        )
+        if report.commission:
+            text += fields(*commission(report))
+        if report.liquidity in {api.LIQUIDITY_MAKER, api.LIQUIDITY_TAKER}:
+            text += f"851={report.liquidity}\x01"
+        elif not (self._peer.is_fix44 or report.book) and report.exec_type == api.EXEC_TYPE_TRADE:
+            text += "851=4\x01"
+        return text if self._peer.is_fix44 else f"{text}880={report.trade_id}\x01"
+
+    def _order(self, order: OrderState, terms: api.OrderTerms | None = None, freed: int = 0) -> str:
+        order_id, symbol, moment = order.order_id, order.symbol, order.transact_time
+        px, qty = self._scales(symbol)
+        total, done, average = order.order_qty, order.cum_qty, order.avg_px
+        status = ORD_STATUS[order.ord_status]
+        if order_id in self._adjustments:
+            total, done, average, status = self._adjusted(order)
+        flags = order.flags
+        side = (flags and code_of(SHORT_SALES, flags)) or order.side or 7
+        time_in_force = _TIME_IN_FORCE.get(order.time_in_force, "0")
+        text = (
+            f"37={order_id or 'NONE'}\x0111={clean(order.cl_ord_id) or 'NONE'}\x0139={status}\x01"
+            f"1={order.account or 'NONE'}\x0155={symbol or '[N/A]'}\x0154={side}\x01"
+            f"38={decimal(total + freed, qty)}\x0140={_ORD_TYPE.get(order.ord_type, 'P')}\x01"
+            f"59={time_in_force}\x01151={decimal(order.leaves_qty + freed, qty)}\x01"
+            f"14={decimal(done, qty)}\x016={price_text(average, px) or 0}\x01"
+            f"60={timestamp(moment.seconds, moment.nanos)}\x01"
+        )
+        if terms is None and order_id in self._terms:
+            terms = api.OrderTerms.FromString(self._terms[order_id])
+        if terms is not None or flags or time_in_force == "6":
+            return text + _instructions(order, terms or _NO_TERMS, px, qty)
+        return f"{text}44={price_text(price, px)}\x01" if (price := order.price) else text
+
+    def _adjusted(self, order: OrderState) -> tuple[int, int, int, str]:
+        less = self.adjustment(order.order_id)
+        done = order.cum_qty - less.cum_qty
+        total = max(order.order_qty - less.order_qty, done)
+        average = (int(order.cum_notional) - int(less.notional)) // done if done else 0
+        if order.leaves_qty:
+            status = "1" if done else "0"
+        elif done and done == total:
+            status = "2"
+        else:
+            status = "C" if order.ord_status == api.ORD_STATUS_EXPIRED else "4"
+        return total, done, average, status
+
+
+def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty: int) -> str:
+    def given(value: int, decimals: int) -> str:
+        return decimal(value, decimals) if value else ""
+
+    flags, expiry = order.flags, order.expire_time
+    if flags & api.ORDER_FLAG_POST_ONLY_REPRICE:
+        flags |= api.ORDER_FLAG_POST_ONLY
+    codes = [code for code, flag in FLAGS.items() if flags & flag]
+    prices: list[Field] = [(44, price_text(order.price, px))]
+    if terms.peg:
+        codes.append(_PEG[terms.peg])
+        prices = [(44, price_text(terms.peg_limit, px)), (839, price_text(order.price, px))]
+        prices.append((211, given(terms.peg_offset, px.decimals)))
+    elif terms.trail:
+        codes.append("a")
+        in_points = terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS
+        offset = terms.trail if order.side == api.SIDE_BUY else -terms.trail
+        prices += [(211, decimal(offset, 0 if in_points else px.decimals)), (836, int(in_points))]
+    return fields(
+        *prices,
+        (18, " ".join(codes)),
+        (528, code_of(CAPACITIES, flags)),
+        (152, terms.cash_qty),
+        (99, price_text(terms.stop_price, px)),
+        (110, given(terms.min_qty, qty)),
+        (111, 0 if flags & api.ORDER_FLAG_HIDDEN else given(terms.display_qty, qty)),
+        (126, timestamp(expiry.seconds, expiry.nanos) if expiry.seconds else None),
+    )

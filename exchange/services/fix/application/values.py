@@ -1,0 +1,122 @@
+"""Decimal numbers and codes of FIX, and their counterparts in the API."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import TypeVar
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.client.decimals import INT64_MAX
+from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
+from exchange.services.fix.protocol.tags import named
+
+T = TypeVar("T")
+
+SIDES = {"1": api.SIDE_BUY, "2": api.SIDE_SELL, "5": api.SIDE_SELL, "6": api.SIDE_SELL}
+ORD_TYPES = {
+    "1": api.ORD_TYPE_MARKET,
+    "2": api.ORD_TYPE_LIMIT,
+    "3": api.ORD_TYPE_STOP,
+    "4": api.ORD_TYPE_STOP_LIMIT,
+    "K": api.ORD_TYPE_MARKET_TO_LIMIT,
+    "P": api.ORD_TYPE_PEGGED,
+}
+TIMES_IN_FORCE = {
+    "0": api.TIME_IN_FORCE_DAY,
+    "1": api.TIME_IN_FORCE_GTC,
+    "2": api.TIME_IN_FORCE_AT_THE_OPENING,
+    "3": api.TIME_IN_FORCE_IOC,
+    "4": api.TIME_IN_FORCE_FOK,
+    "6": api.TIME_IN_FORCE_GTD,
+    "7": api.TIME_IN_FORCE_AT_THE_CLOSE,
+}
+FLAGS = {
+    "6": api.ORDER_FLAG_POST_ONLY,
+    "G": api.ORDER_FLAG_ALL_OR_NONE,
+    "E": api.ORDER_FLAG_REDUCE_ONLY,
+}
+SHORT_SALES = {"6": api.ORDER_FLAG_SHORT_EXEMPT, "5": api.ORDER_FLAG_SHORT_SELL}
+CAPACITIES = {
+    "A": api.ORDER_FLAG_AGENCY,
+    "P": api.ORDER_FLAG_PRINCIPAL,
+    "R": api.ORDER_FLAG_RISKLESS_PRINCIPAL,
+}
+PEGS = {"R": api.PEG_TYPE_PRIMARY, "P": api.PEG_TYPE_MARKET, "M": api.PEG_TYPE_MIDPOINT}
+
+
+class RefusalError(Exception):
+    """The gateway refuses a request itself. `reason` is a RejectReason of the API, or 0."""
+
+    def __init__(self, text: str, reason: int = 0) -> None:
+        super().__init__(text)
+        self.reason = reason
+
+
+def required(message: Mapping[int, str], tag: int) -> str:
+    """The value of a tag. Raises RefusalError if it is missing."""
+    if tag not in message:
+        raise RefusalError(f"{named(tag)} is required")
+    return message[tag]
+
+
+def choice(table: Mapping[str, T], tag: int, code: str) -> T:
+    """What a code stands for. Raises RefusalError."""
+    if code not in table:
+        text = f"{named(tag)} {code[:20]!r} is not supported; use one of {' '.join(table)}"
+        raise RefusalError(text, api.REJECT_REASON_INSTRUCTION_NOT_SUPPORTED)
+    return table[code]
+
+
+def code_of(table: Mapping[str, int], flags: int) -> str:
+    """The first code whose flag is set, or an empty string."""
+    return next((code for code, flag in table.items() if flags & flag), "")
+
+
+_scale = lru_cache(maxsize=256)(PriceScale)
+
+
+def scales(instrument: Instrument) -> tuple[PriceScale, int]:
+    """An instrument's price scale and the decimals of its quantities."""
+    return _scale(instrument.price_decimals, instrument.price_offset), instrument.qty_decimals
+
+
+@lru_cache(maxsize=8192)
+def price(tag: int, text: str | None, scale: PriceScale) -> int:
+    """A validated price field in the API's units; 0 if absent. Raises RefusalError."""
+    if text is None:
+        return 0
+    value = units(tag, text, scale.decimals) + scale.offset
+    # Where 0 is not a price, many clients send it to mean none.
+    if not bool(scale.offset) <= value <= INT64_MAX:
+        bounds = f"{price_text(1, scale)} to {price_text(INT64_MAX, scale)}"
+        raise RefusalError(f"{named(tag)} {text} is outside {bounds}")
+    return value
+
+
+@lru_cache(maxsize=8192)
+def price_text(value: int, scale: PriceScale) -> str:
+    """A price of the API as plain decimal text; empty for none."""
+    return scale.text(value) if value else ""
+
+
+@lru_cache(maxsize=8192)
+def units(tag: int, text: str | None, decimals: int) -> int:
+    """A validated decimal field as an exact integer; 0 if absent. Raises RefusalError."""
+    if text is None:
+        return 0
+    whole, _, fraction = text.lstrip("-").partition(".")
+    fraction = fraction.rstrip("0")
+    if len(fraction) > decimals:
+        raise RefusalError(f"{named(tag)} {text} has more than {decimals} decimals")
+    value = int(f"0{whole}{fraction.ljust(decimals, '0')}")
+    if value > INT64_MAX:
+        raise RefusalError(f"{named(tag)} {text} is beyond {decimal(INT64_MAX, decimals)}")
+    return -value if text[0] == "-" else value
+
+
+@lru_cache(maxsize=8192)
+def decimal(value: int, decimals: int) -> str:
+    """An integer of 10**-decimals as plain decimal text."""
+    return PriceScale(decimals).text(value)

@@ -1,0 +1,125 @@
+"""Who may log on to which session, and when."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import cast
+
+from prometheus_client import Counter, Gauge
+
+from exchange.client import ClientError
+from exchange.errors import ClientFault, Overloaded
+from exchange.services.fix.application.dispatcher import Dispatcher
+from exchange.services.fix.application.peer import Login, Peer, newest_seq
+from exchange.services.fix.config import Config, SessionConfig
+from exchange.services.fix.protocol.acceptor import Acceptor, LogonRefusedError
+from exchange.services.fix.protocol.codec import Message
+from exchange.services.fix.protocol.connection import Connection
+from exchange.services.fix.protocol.session import Session
+from exchange.services.fix.schedule import Schedule
+from exchange.services.fix.store import SessionStore, StoredJournal
+from exchange.services.runtime import Context, Permission, Principal, require
+
+PRUNE_EVERY_S = 3600
+NS_PER_DAY = 86_400 * 10**9
+
+
+class Gateway:
+    """The exchange's side of the acceptor."""
+
+    def __init__(self, ctx: Context[Config], store: SessionStore) -> None:
+        self._ctx = ctx
+        self.store = store
+        self.acceptor = Acceptor(ctx.config.comp_id, self, tls=ctx.tls(), clock=time.time)
+        sessions = Gauge("lockstep_fix_sessions", "FIX sessions logged on.", registry=ctx.metrics)
+        sessions.set_function(lambda: len(self.acceptor.connections))
+        self._logons = Counter("lockstep_fix_logons", "FIX logons admitted.", registry=ctx.metrics)
+
+    async def authenticate(self, logon: Message, connection: Connection) -> Login:
+        """Check credentials and schedule. Raises LogonRefusedError."""
+        ctx = self._ctx
+        try:
+            principal = await self._principal(logon, connection)
+            if not principal.member:
+                raise LogonRefusedError("FIX sessions belong to members; use a member's API key")
+            require(principal, Permission.MEMBER_READ)
+            event_seq = await newest_seq(ctx.client_for(principal))
+        except (ClientFault, Overloaded, ClientError) as error:
+            raise LogonRefusedError(str(error)) from error
+        settings = ctx.config.sessions.get(logon[49], SessionConfig(principal.member))
+        window = None
+        if schedule := settings.schedule or ctx.config.schedule:
+            window = Schedule(schedule).window(time.time())
+            if window is None:
+                raise LogonRefusedError(f"the session is closed; its schedule is {schedule}")
+        return Login(
+            principal,
+            event_seq,
+            window,
+            drop_copy=settings.drop_copy or logon.get(9406) == "Y",
+            cancel_on_disconnect=settings.cancel_on_disconnect or logon.get(8013) == "Y",
+        )
+
+    def journal(self, user: Login, logon: Message) -> StoredJournal:
+        """Open the session, claiming its SenderCompID at first use. Raises LogonRefusedError."""
+        name, row = logon[49], self.store.session(logon[49])
+        if problem := self._refusal(name, user.principal.member, row.member if row else ""):
+            self._ctx.audit("refusal", user.principal, action="FIX Logon", detail=problem)
+            raise LogonRefusedError(problem)
+        if row is None:
+            self.store.create(name, user.principal.member, logon[8], user.event_seq)
+        elif row.begin_string != logon[8] and row.next_out > 1 and logon.get(141) != "Y":
+            raise LogonRefusedError(
+                f"{name} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
+            )
+        journal = self.store.open(name)
+        journal.begin_string = logon[8]
+        if user.window and journal.reset_s < user.window[0]:
+            journal.reset()
+        self._logons.inc()
+        return journal
+
+    def application(self, user: Login, session: Session, connection: Connection) -> Dispatcher:
+        """The application of an admitted session."""
+        journal = cast("StoredJournal", session.journal)
+        return Dispatcher(Peer(self._ctx, user, session, connection, journal))
+
+    async def prune(self) -> None:
+        """Delete old messages for as long as the service runs."""
+        while True:
+            before_ns = time.time_ns() - self._ctx.config.keep_days * NS_PER_DAY
+            for row in self.store.sessions():
+                has_more = True
+                while has_more:
+                    has_more = self.store.prune(row.comp_id, before_ns)
+                    await asyncio.sleep(0)
+            await asyncio.sleep(PRUNE_EVERY_S)
+
+    async def _principal(self, logon: Message, connection: Connection) -> Principal:
+        address = connection.peer.rpartition(":")[0]
+        key, secret = logon.get(553), logon.get(554)
+        if key and secret:
+            return await self._ctx.auth.bearer(f"{key}:{secret}", address)
+        tls = connection.transport.get_extra_info("ssl_object")
+        if tls is not None and tls.getpeercert():
+            return self._ctx.auth.certificate(tls, address)
+        raise LogonRefusedError(
+            "send an API key in Username (553) and its secret in Password (554); "
+            "`exctl apikey create --member NAME` makes one"
+        )
+
+    def _refusal(self, name: str, member: str, owner: str) -> str:
+        config = self._ctx.config
+        settings = config.sessions.get(name)
+        if settings is None and config.configured_only:
+            return f"SenderCompID {name} is not configured; ask the operator to add it"
+        if member != (settings.member if settings else owner or member):
+            return f"SenderCompID {name} belongs to another member; choose another"
+        if owner and owner != member:
+            return f"another member has used {name}; it needs `exctl fix reset {name} --forget`"
+        if not (owner or settings) and self.store.count(member) >= config.member_sessions_max:
+            return f"{member} has {config.member_sessions_max} SenderCompIDs; reuse one of them"
+        if len(self.acceptor.connections) >= config.connections_max:
+            return f"the gateway is at its limit of {config.connections_max} sessions"
+        return ""
