@@ -187,3 +187,19 @@ def status_view(market: Market, row: messages.TradingStatus) -> Status:
         reopens_at=stamp_text(row.reopen_time),
         halted_for_the_day=row.halted_for_the_day,
     )
+
+
+class Statistics(View):
+    """The trading day and a rolling window; null where there were no trades."""
+
+    day: Candle | None
+    rolling: Candle | None
+    previous_close: str | None
+
+
+def statistics_view(market: Market, row: products.MarketStatistics) -> Statistics:
+    """Statistics in displayed units."""
+    day, rolling = (
+        candle_view(market, c) if c.trade_count else None for c in (row.day, row.rolling)
+    )
+    return Statistics(day, rolling, market.price_if(row.previous_close))
