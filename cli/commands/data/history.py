@@ -126,7 +126,7 @@ def _write(app: App, db: Any, view: str, out: Path, interval_ns: int) -> None:
 @interval_option
 @store_option
 @with_app
-def export_table(app: App, table: str, out: Path, store: str | None, **filters: Any) -> None:
+def export_table(app: App, /, table: str, out: Path, store: str | None, **filters: Any) -> None:
     """Write a table to a file, in displayed units and UTC.
 
     \b
@@ -152,7 +152,7 @@ def export_table(app: App, table: str, out: Path, store: str | None, **filters: 
 @interval_option
 @store_option
 @with_app
-def query(app: App, sql: str, out: Path | None, store: str | None, **filters: Any) -> None:
+def query(app: App, /, sql: str, out: Path | None, store: str | None, **filters: Any) -> None:
     """Run DuckDB SQL over orders, trades, quotes, candles, adjustments and adjusted_trades.
 
     --from and --to limit the files that are fetched.

@@ -37,6 +37,7 @@ class HistoryWriter:
 
     def __init__(self, store: Store) -> None:
         self._store = store
+        self._applied: tables.Amendments
         archive = Archive(store)
         self.market = PublicMarket(archive.image(TIMESTAMP_MAX_NS))
         self._image_seq = self.stored_seq = self.market.seq
@@ -101,7 +102,7 @@ class HistoryWriter:
     def _open_segment(self) -> None:
         self._batches: list[EventBatch] = []
         self._adjustments: list[Adjustment] = []
-        self._applied: tables.Amendments = {}
+        self._applied = {}
         self._bytes = 0
 
     def _take(self, batch: EventBatch) -> None:

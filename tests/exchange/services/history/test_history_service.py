@@ -1,0 +1,140 @@
+"""The history service beside a node: rights, a full disk, a pruned log and kill -9."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import sys
+
+import pytest
+
+from exchange.api.v1 import history_service_pb2 as pb
+from exchange.client import ClientError
+from exchange.services.history import service
+from exchange.services.history.files import LocalFiles, history_api
+from exchange.services.marketdata.candles import SECOND
+from tests import flow_replay, real_flow
+from tests.exchange.services.history.expected_candles import aggregated, stored_candles
+from tests.node_rig import send
+from tests.service_rig import eventually, venue
+
+DIES_MID_FILE = """
+import os, signal
+from cli.exchange import main
+from exchange.services.history import files, writer
+
+writer.SEGMENT_BYTES = 1 << 20
+write, seen = files.LocalFiles.write, set()
+
+def die(file):
+    file.truncate(file.tell() // 2)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+def dying(self, name, data):
+    if name.startswith("candles"):
+        seen.add(name)
+        if len(seen) == 2:
+            os.fsync = die
+    write(self, name, data)
+
+files.LocalFiles.write = dying
+main()
+"""
+
+
+async def trade(v):
+    await v.client("bob").submit_order("ABC", "sell", 9, "100")
+    await v.client("alice").submit_order("ABC", "buy", 4, "100")
+
+
+async def listed(client, table):
+    api = await history_api(client)
+    return (await api.ListHistoryFiles(pb.ListHistoryFilesRequest(table=table))).names
+
+
+async def test_members_read_only_the_public_tables(tmp_path):
+    async with venue(tmp_path, "history", secure=True) as v:
+        alice = v.client("alice")
+        [private] = await eventually(lambda: listed(v.admin, "orders"))
+        assert await listed(alice, "trades")
+        for table in ("orders", "events", "images"):
+            with pytest.raises(ClientError) as refused:
+                await listed(alice, table)
+            assert refused.value.fault.code == "PERMISSION_DENIED"
+        api = await history_api(alice)
+        for name, code in ((private, "PERMISSION_DENIED"), (f"trades/../{private}", "NOT_FOUND")):
+            with pytest.raises(ClientError) as refused:
+                await anext(api.ReadHistoryFile(pb.ReadHistoryFileRequest(name=name)))
+            assert refused.value.fault.code == code
+
+
+async def test_a_full_disk_raises_an_alarm_and_loses_nothing(tmp_path, monkeypatch):
+    def full(*_):
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(service, "RETRY_S", 0.05)
+    async with venue(tmp_path, "history", config={"history": {"flush_s": 0.05}}) as v:
+        ctx = v.context("history")
+        with monkeypatch.context() as patch:
+            patch.setattr(LocalFiles, "write", full)
+            await trade(v)
+            await v.caught_up()
+            assert "No space left" in await eventually(lambda: ctx.alarms.get("store"))
+        await eventually(lambda: not ctx.alarms)
+        assert [row[5] for row in stored_candles(LocalFiles(ctx.data_dir), SECOND)] == [4]
+
+
+@pytest.mark.parametrize(("running", "volume"), [(["history"], "4"), ([], "0")])
+async def test_after_pruning_a_service_starts_from_history_or_a_snapshot(tmp_path, running, volume):
+    async with venue(tmp_path, *running) as v:
+        await trade(v)
+        await v.client("bob").submit_order("ABC", "sell", 1, "101")
+        if running:
+            await eventually(lambda: listed(v.admin, "events"))
+        await v.caught_up()
+        log = v.node.core.feeds.history
+        await log.settle()
+        await log.forget_some(log.last_seq)
+        assert log.first_seq > 20
+        await v.start_services("marketdata", config={"data_dir": "late"})
+        [found] = await v.admin.statistics("ABC")
+        assert (found.day.volume, found.quote.ask_qty, found.quote.last_qty) == (volume, 5, 4)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.skipif(real_flow.recording() is None, reason="ob-analytics is not installed")
+@pytest.mark.parametrize(
+    "events",
+    [
+        pytest.param(40_000, marks=pytest.mark.slow),
+        pytest.param(real_flow.EVENTS, marks=pytest.mark.long),
+    ],
+)
+async def test_candles_of_the_recorded_flow_after_a_kill_in_mid_file(tmp_path, events):
+    tape = real_flow.make_tape(real_flow.read_events(real_flow.recording(), events))
+    files = LocalFiles(tmp_path / "own/history")
+    async with venue(tmp_path, "marketdata", demo=False) as v:
+        await flow_replay.set_up(v.endpoint)
+        for at in range(0, len(tape.commands), 200):
+            await send(v.node, *(one.command() for one in tape.commands[at : at + 200]))
+            await asyncio.sleep(0.01)
+        line = "service", "run", "history", "--endpoints", v.endpoint, "--data", tmp_path / "own"
+        writer = await asyncio.create_subprocess_exec(sys.executable, "-c", DIES_MID_FILE, *line)
+        v.cleanup.callback(lambda: writer.returncode is None and writer.kill())
+        assert await asyncio.wait_for(writer.wait(), 60) == -signal.SIGKILL
+        assert (files.root / ".partial").stat().st_size
+        host = await v.start_services("history", config={"data_dir": "own"})
+        last_seq = v.node.core.last_seq
+        await eventually(lambda: (host.runners["history"].context.seq or 0) >= last_seq)
+        await listed(v.admin, "candles")
+        await v.caught_up()
+        trades = await v.admin.list_trades(real_flow.SYMBOL)
+        live = await v.admin.candles(real_flow.SYMBOL, "1s")
+    assert len(trades) == len(tape.content.trades)
+    rows = [(t.trade_id, t.transact_time.ToNanoseconds(), t.price, t.qty) for t in trades]
+    expected = aggregated(rows, SECOND)
+    assert len(expected) > 1
+    assert stored_candles(files, SECOND) == expected
+    assert [
+        (c.start_ns, c.open, c.high, c.low, c.close, int(c.volume), c.trade_count) for c in live
+    ] == expected

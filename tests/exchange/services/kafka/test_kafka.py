@@ -1,0 +1,103 @@
+"""The Kafka sink on librdkafka's mock cluster, or on the brokers in LOCKSTEP_TEST_KAFKA."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+import uuid
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from exchange.errors import OperatorFault
+from exchange.services.kafka import service
+from tests.service_rig import eventually, venue
+
+MOCK = """
+import confluent_kafka, sys
+host = confluent_kafka.Producer({"test.mock.num.brokers": 1, "log_level": 0})
+[broker] = host.list_topics(timeout=30).brokers.values()
+print(f"{broker.host}:{broker.port}", flush=True)
+sys.stdin.read()
+"""
+
+
+@pytest.fixture
+def mock():
+    pipe = subprocess.PIPE
+    with subprocess.Popen([sys.executable, "-c", MOCK], stdin=pipe, stdout=pipe, text=True) as host:
+        host.brokers = host.stdout.readline().strip()
+        yield host
+        host.kill()
+
+
+def consume(brokers, topic, count):
+    """The first `count` distinct records."""
+    found, deadline = {}, time.monotonic() + 60
+    settings = {"bootstrap.servers": brokers, "group.id": "test", "enable.auto.commit": False}
+    with closing(
+        Consumer(settings | {"allow.auto.create.topics": True, "fetch.wait.max.ms": 10})
+    ) as consumer:
+        while len(found) < count and time.monotonic() < deadline:
+            if not consumer.assignment():
+                partitions = consumer.list_topics(topic, 30).topics[topic].partitions
+                consumer.assign([TopicPartition(topic, number, 0) for number in partitions])
+            if message := consumer.poll(0.1):
+                found[message.value()] = record = json.loads(message.value())
+                assert message.key().decode() == record["symbol"]
+    return list(found.values())
+
+
+@pytest.mark.slow
+async def test_all_topics(tmp_path, mock):
+    brokers, prefix = os.environ.get("LOCKSTEP_TEST_KAFKA") or mock.brokers, f"{uuid.uuid4()}."
+    expected = {
+        "trades kind price qty": ["trade 60000.5 0.2", "trade_busted 60000.5 0.2"],
+        "quotes bid_price ask_qty": ["None 0.5", "None 0.3"],
+        "depth side qty order_count": ["sell 0.5 1", "sell 0.3 1"],
+        "executions kind member leaves_qty": [
+            "accepted bob 0.5",
+            "accepted alice 0.2",
+            "trade alice 0",
+            "trade bob 0.3",
+        ],
+    }
+    async with venue(
+        tmp_path, "kafka", config={"kafka": {"brokers": brokers, "prefix": prefix}}
+    ) as v:
+        await v.client("bob").submit_order("BTC-USD", "sell", "0.5", "60000.5")
+        await v.client("alice").submit_order("BTC-USD", "buy", "0.2", "60001")
+        await v.admin.bust_trade(1, "error")
+        for words, lines in expected.items():
+            topic, *fields = words.split()
+            records = await asyncio.to_thread(consume, brokers, prefix + topic, len(lines))
+            assert [" ".join(str(one[name]) for name in fields) for one in records] == lines
+            assert records[0]["seq"] < records[1]["seq"]
+
+
+@pytest.mark.slow
+async def test_a_dead_broker_raises_an_alarm_and_a_restart_loses_nothing(
+    tmp_path, mock, monkeypatch
+):
+    monkeypatch.setattr(service, "ALARM_S", 0.3)
+    mock.send_signal(signal.SIGSTOP)
+    async with venue(tmp_path, "kafka", config={"kafka": {"brokers": mock.brokers}}) as v:
+        for _ in range(5):
+            await v.client("bob").submit_order("ABC", "sell", 1, "100")
+        await eventually(lambda: v.context("kafka").alarms.get("broker"))
+        await v.restart("kafka")
+        mock.send_signal(signal.SIGCONT)
+        records = await asyncio.to_thread(consume, mock.brokers, "lockstep.depth", 5)
+        assert [one["qty"] for one in records] == list("12345")
+        await eventually(lambda: not v.context("kafka").alarms)
+
+
+async def test_brokers_are_required(tmp_path):
+    with pytest.raises(OperatorFault, match="brokers=HOST:PORT"):
+        await venue(tmp_path, "kafka").__aenter__()
