@@ -14,6 +14,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors ar
 HERE = "cli.commands."
 TABLE = {
     "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
+    "capacity": Lazy(HERE + "operations.capacity", "capacity", "Memory, tables and the id window."),
     "cluster": Lazy(HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),

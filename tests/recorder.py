@@ -40,8 +40,10 @@ from exchange.model.enums import (
 from exchange.model.event import Event
 from exchange.model.instrument import Instrument
 from exchange.model.reject import RejectReason
+from exchange.model.retirement import DEFAULT_WINDOW
 from exchange.model.terms import ChangedTerms, OrderTerms
 
+HORIZON_NS = DEFAULT_WINDOW.horizon_s * 1_000_000_000
 START_NS = 1_700_000_000_000_000_000
 MARKET_DATA = (e.LevelChanged, e.BboChanged)
 

@@ -135,6 +135,23 @@ class ClusterCalls(Caller):
         request = pb.UpgradeRulesRequest(request_id=request_id or new_id())
         return (await self._command(self._cluster.UpgradeRules, request, request.request_id))[0]
 
+    async def capacity(self) -> pb.GetCapacityResponse:
+        """The id window, and the memory and table use of the node that answers."""
+        return await self._call(self._cluster.GetCapacity, pb.GetCapacityRequest())
+
+    async def set_id_window(
+        self,
+        *,
+        ids_per_member: int = 0,
+        horizon_s: int = 0,
+        recent: int = 0,
+        request_id: str | None = None,
+    ) -> pb.SetIdWindowResponse:
+        """Change how many client order ids are remembered and for how long; 0 keeps a value."""
+        window = pb.IdWindow(ids_per_member=ids_per_member, horizon_s=horizon_s, recent=recent)
+        request = pb.SetIdWindowRequest(request_id=request_id or new_id(), window=window)
+        return (await self._command(self._cluster.SetIdWindow, request, request.request_id))[0]
+
     async def _steer(
         self,
         method: grpc.aio.UnaryUnaryMultiCallable[Question, Answer],

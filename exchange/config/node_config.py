@@ -76,6 +76,8 @@ class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         session_commands: commands in one OrderSession message; then INVALID_ARGUMENT.
         deadline_s_max: a unary call without or with a longer deadline gets this one.
         disk_reserve_bytes: below this much free disk only what lowers risk is admitted.
+        memory_bytes: memory that this node may use, besides any cgroup limit or rlimit; 0 = the
+            machine's. An alarm is raised at 80 %, and new orders are refused at 90 %.
         calls: calls and streams that are open; then RESOURCE_EXHAUSTED, but not for operators.
         caller_calls: those of one member, or of one host that names nobody.
         connection_calls: those of one connection, where `auth.mode` is token and clients show no
@@ -95,6 +97,7 @@ class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     session_commands: Positive = 4096
     deadline_s_max: Positive = 60
     disk_reserve_bytes: Annotated[int, msgspec.Meta(ge=0)] = 256 << 20
+    memory_bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
     calls: Positive = 16_384
     caller_calls: Positive = 4096
     connection_calls: Positive = 256

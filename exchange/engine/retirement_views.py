@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+from exchange.model.command import UNKNOWN_ID
 from exchange.model.layout import Layout
+from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
 from exchange.model.records import ID_WINDOW
 from exchange.model.retirement import IdWindow
 
@@ -58,6 +60,20 @@ class Usage(msgspec.Struct, frozen=True, gc=False):
     oldest_trade_id: int
     first_recent_trade_id: int
     day_start_ns: int
+
+
+def table_limits(usage: Usage) -> list[tuple[str, int, int]]:
+    """Name, use and limit of each table that can fill before memory does."""
+    return [
+        (
+            "one member's ids within the retry horizon",
+            usage.busiest_ids,
+            usage.window.ids_per_member,
+        ),
+        ("records", usage.records, RECORDS_MAX),
+        ("record bytes", usage.record_bytes, RECORD_BYTES_MAX),
+        ("session ids", usage.sessions, UNKNOWN_ID - 1),
+    ]
 
 
 RETIRED_ID = Layout(

@@ -15,7 +15,7 @@ from exchange.model.auction_command import SetDayEnds
 from exchange.model.trading_rules import DayEnd
 from exchange.model.units import NS_PER_S
 from tests.properties.special_trader import SpecialTrader
-from tests.recorder import Recorder
+from tests.recorder import HORIZON_NS, Recorder
 from tests.strategies import SMALL_WORLD
 
 
@@ -87,13 +87,13 @@ def test_what_is_repeated_after_the_end_has_no_effect(engine: str, seed: int) ->
 
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
 def test_the_memory_does_not_grow_from_day_to_day(engine: str, seed: int) -> None:
-    """What stays is live, or ended in the last minute."""
+    """What stays is live, or ended within the retry horizon."""
     days = Days(engine, random.Random(seed))
     for _ in range(4):
         days.trade(150)
         end_ns = days.end_day()
         for view in days.venue.engine.orders(0, 0, 0, 9_999, live=False):
-            assert view.order.leaves_qty or view.last_ts_ns + LATE_NAMES_NS >= end_ns
+            assert view.order.leaves_qty or view.last_ts_ns + HORIZON_NS >= end_ns
 
 
 def _outcome(answer: e.Event) -> tuple[int, int]:

@@ -409,3 +409,57 @@ class UpgradeRulesResponse(_message.Message):
     rules_version: int
     changed: bool
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., rules_version: _Optional[int] = ..., changed: _Optional[bool] = ...) -> None: ...
+
+class IdWindow(_message.Message):
+    __slots__ = ("ids_per_member", "horizon_s", "recent")
+    IDS_PER_MEMBER_FIELD_NUMBER: _ClassVar[int]
+    HORIZON_S_FIELD_NUMBER: _ClassVar[int]
+    RECENT_FIELD_NUMBER: _ClassVar[int]
+    ids_per_member: int
+    horizon_s: int
+    recent: int
+    def __init__(self, ids_per_member: _Optional[int] = ..., horizon_s: _Optional[int] = ..., recent: _Optional[int] = ...) -> None: ...
+
+class ResourceUse(_message.Message):
+    __slots__ = ("name", "used", "limit")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    USED_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    used: int
+    limit: int
+    def __init__(self, name: _Optional[str] = ..., used: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class GetCapacityRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetCapacityResponse(_message.Message):
+    __slots__ = ("header", "window", "resources", "busiest_member")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    BUSIEST_MEMBER_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    window: IdWindow
+    resources: _containers.RepeatedCompositeFieldContainer[ResourceUse]
+    busiest_member: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., window: _Optional[_Union[IdWindow, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[ResourceUse, _Mapping]]] = ..., busiest_member: _Optional[str] = ...) -> None: ...
+
+class SetIdWindowRequest(_message.Message):
+    __slots__ = ("request_id", "window")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    window: IdWindow
+    def __init__(self, request_id: _Optional[str] = ..., window: _Optional[_Union[IdWindow, _Mapping]] = ...) -> None: ...
+
+class SetIdWindowResponse(_message.Message):
+    __slots__ = ("header", "poss_dup", "window")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    window: IdWindow
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., window: _Optional[_Union[IdWindow, _Mapping]] = ...) -> None: ...

@@ -105,6 +105,16 @@ class ClusterServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.FromString,
                 _registered_method=True)
+        self.GetCapacity = channel.unary_unary(
+                '/exchange.api.v1.ClusterService/GetCapacity',
+                request_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityResponse.FromString,
+                _registered_method=True)
+        self.SetIdWindow = channel.unary_unary(
+                '/exchange.api.v1.ClusterService/SetIdWindow',
+                request_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowResponse.FromString,
+                _registered_method=True)
 
 
 class ClusterServiceServicer:
@@ -210,6 +220,20 @@ class ClusterServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetCapacity(self, request, context):
+        """Reports the id window, this node's memory and the size of the engine's tables.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetIdWindow(self, request, context):
+        """Changes how many client order ids the market remembers, and for how long.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ClusterServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -282,6 +306,16 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.UpgradeRules,
                     request_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.SerializeToString,
+            ),
+            'GetCapacity': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetCapacity,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityResponse.SerializeToString,
+            ),
+            'SetIdWindow': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetIdWindow,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -663,6 +697,60 @@ class ClusterService:
             '/exchange.api.v1.ClusterService/UpgradeRules',
             exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_cluster__service__pb2.UpgradeRulesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetCapacity(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ClusterService/GetCapacity',
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.GetCapacityResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SetIdWindow(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ClusterService/SetIdWindow',
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_cluster__service__pb2.SetIdWindowResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -63,6 +63,10 @@ class ClusterServiceStub:
     """Makes the dr node the primary of a new generation. Asked of the dr node."""
     UpgradeRules: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]
     """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
+    GetCapacity: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetCapacityRequest, _cluster_service_pb2.GetCapacityResponse]
+    """Reports the id window, this node's memory and the size of the engine's tables."""
+    SetIdWindow: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.SetIdWindowRequest, _cluster_service_pb2.SetIdWindowResponse]
+    """Changes how many client order ids the market remembers, and for how long."""
 
 @_typing.type_check_only
 class ClusterServiceAsyncStub(ClusterServiceStub):
@@ -99,6 +103,10 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
     """Makes the dr node the primary of a new generation. Asked of the dr node."""
     UpgradeRules: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]  # type: ignore[assignment]
     """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
+    GetCapacity: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetCapacityRequest, _cluster_service_pb2.GetCapacityResponse]  # type: ignore[assignment]
+    """Reports the id window, this node's memory and the size of the engine's tables."""
+    SetIdWindow: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.SetIdWindowRequest, _cluster_service_pb2.SetIdWindowResponse]  # type: ignore[assignment]
+    """Changes how many client order ids the market remembers, and for how long."""
 
 class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
     """State of the cluster. GetStatus needs no principal, the others need an operator."""
@@ -216,5 +224,21 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.UpgradeRulesResponse, _abc.Awaitable[_cluster_service_pb2.UpgradeRulesResponse]]:
         """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
+
+    @_abc_1.abstractmethod
+    def GetCapacity(
+        self,
+        request: _cluster_service_pb2.GetCapacityRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_cluster_service_pb2.GetCapacityResponse, _abc.Awaitable[_cluster_service_pb2.GetCapacityResponse]]:
+        """Reports the id window, this node's memory and the size of the engine's tables."""
+
+    @_abc_1.abstractmethod
+    def SetIdWindow(
+        self,
+        request: _cluster_service_pb2.SetIdWindowRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_cluster_service_pb2.SetIdWindowResponse, _abc.Awaitable[_cluster_service_pb2.SetIdWindowResponse]]:
+        """Changes how many client order ids the market remembers, and for how long."""
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

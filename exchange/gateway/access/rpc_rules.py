@@ -35,10 +35,10 @@ RULES: dict[str, dict[P, str]] = {
     },
     "ClusterService": {
         P.PUBLIC: "GetStatus",
-        P.VENUE_READ: "GetDigest GetDrStatus",
+        P.VENUE_READ: "GetDigest GetCapacity GetDrStatus",
         P.EVENTS_READ: "StreamSnapshot CompareDigests",
         P.CLUSTER_ADMIN: "CreateSnapshot TransferPrimary FenceNode UnfenceNode Degrade "
-        "SetOnSingleCopy TestDr PromoteDr UpgradeRules",
+        "SetOnSingleCopy TestDr PromoteDr UpgradeRules SetIdWindow",
     },
     "DarkService": {
         P.PUBLIC: "GetDarkBook SubscribeIndications",

@@ -37,13 +37,14 @@ from exchange.model.command import LOWERS_RISK, EpochStarted
 from exchange.model.event import TradingDayChanged
 from exchange.model.event_scan import kinds_of
 from exchange.model.risk_event import EmergencyClosed
-from exchange.model.rules_version import ActivateRules
+from exchange.model.rules_version import RULES_9, ActivateRules
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.answers import Answers
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates
+from exchange.node.market.memory_gate import MemoryGate
 from exchange.node.market.session_ends import SessionEnds
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node.market.snapshot_taker import SnapshotTaker
@@ -135,6 +136,7 @@ class MarketCore:
             on_fault=on_fault,
         )
         self.alarms = parts.alarms
+        self.memory = MemoryGate()
         self.rules = parts.rules or ActiveRules(parts.engine.rules_version)
         self._feeds = Projections(parts.engine, parts.history)
         self.directory = self._feeds.directory
@@ -272,6 +274,7 @@ class MarketCore:
         self.leadership.refuse_commands()
         if not owner:  # members send no kind that depends on the version
             self.rules.admit(body)
+        self.memory.admit(owner, body, count)
         if self.alarms.text_of(DISK) and not _lowers_risk(body):
             raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
         # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
@@ -379,7 +382,12 @@ class MarketCore:
         else:
             self._committer.release(applied)
         draft, ends_day = applied.draft, bool(applied.batch.kinds & _DAY_END.mask)
-        if self._pace.is_due_after(draft.command_count, len(draft.entry), ends_day=ends_day):
+        if self._pace.is_due_after(
+            draft.command_count,
+            len(draft.entry),
+            ends_day=ends_day,
+            retires=applied.rules_version >= RULES_9,
+        ):
             self._loop.create_task(
                 self._snapshots.create_when_due(may_hold=False), name="snapshot-due"
             )

@@ -36,6 +36,7 @@ from exchange.model.rules_version import NEWEST_RULES, RULES_8
 from exchange.node.data.open_data import note_own_rules
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
+from exchange.node.market.capacity import CapacityWatch
 from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.engine_recovery import known_committed, recover_engine
 from exchange.node.market.pruner import Pruner
@@ -109,6 +110,7 @@ class MarketHost:
         self._started_at_ns = time.time_ns()
         self._clock = clock_of(config)
         self._core: MarketCore | None = None
+        self._capacity: CapacityWatch | None = None
         self._pruner: Pruner | None = None
         self._credentials: Credentials | None = None
         self._server: GatewayServer | None = None
@@ -154,6 +156,11 @@ class MarketHost:
             pending_commands=limits.pending_commands,
             pending_bytes=limits.pending_bytes,
         )
+        pace = SnapshotPace(
+            self.config.snapshots.every_commands or usual_commands(engine.name),
+            report,
+            each_day=self.config.retention != RetentionConfig(),
+        )
         self._core = core = MarketCore(
             Identity(data.marker.cluster_id, name, self._around.endpoint_of),
             Parts(
@@ -169,18 +176,16 @@ class MarketHost:
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,
             describe=self._describe,
-            pace=SnapshotPace(
-                self.config.snapshots.every_commands or usual_commands(engine.name),
-                report,
-                each_day=self.config.retention != RetentionConfig(),
-            ),
+            pace=pace,
         )
+        self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
         core.start()
         self._start_pruner(history)
         if until_leading:
             await core.leadership.until_open()
         # Only now: a node whose disk is nearly full must still start, to be looked at.
         self._check_disk()
+        await self._capacity.check()
         self._take_in_ballast()
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
         self._credentials = self._credentials or Credentials(self.config)
@@ -195,6 +200,7 @@ class MarketHost:
             self._metrics = MetricsServer(CoreCollector(core), *address)
         loop = asyncio.get_running_loop()
         self._tasks = [
+            loop.create_task(self._capacity.run(), name="capacity"),
             loop.create_task(self._watch_disk(), name="disk"),
             loop.create_task(self._watch_leadership(), name="leadership"),
         ]
@@ -217,7 +223,7 @@ class MarketHost:
             self._pruner = None
         if self._core is not None:
             await self._core.stop()
-            self._core = None
+            self._core = self._capacity = None
 
     def _active_rules(self, engine: Engine) -> ActiveRules:
         data, around = self._data, self._around
@@ -280,6 +286,8 @@ class MarketHost:
             subscribers=core.feeds.subscriber_count,
             disk_free_bytes=self._data.free_bytes(),
             alarms=self.alarms.texts,
+            memory_needed_bytes=self._capacity.needed_bytes if self._capacity else 0,
+            memory_limit_bytes=self._capacity.limit_bytes if self._capacity else 0,
             version=__version__,
             rules_version=core.rules.version,
             newest_rules_version=NEWEST_RULES,

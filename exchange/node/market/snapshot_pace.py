@@ -2,12 +2,11 @@
 
 Counts what was applied since the last snapshot. It takes none itself.
 
-A snapshot holds all orders and names of the trading day. While the day goes on it is many times as
-large as the log that it stands for, and the native engine replays thousands of commands an entry
-sooner than it restores them (`docs/storage.md`). So by itself it takes
-one
+The native engine replays large entries about as fast as it restores their state
+(`docs/storage.md`). So by itself it takes one
 
-- when a busy day has ended, when little is left of it;
+- when a busy day has ended;
+- after `LONG_COMMANDS` in a market that retires its finished work, so that a restart stays short;
 - in a quiet market, where each order is an entry of its own and those take the time: once they take
   longer to replay than the state to restore;
 - when any day has ended, where old entries are to go: only those that a snapshot covers may.
@@ -26,6 +25,8 @@ from exchange.sequencer.recovery import RecoveryReport
 
 BUSY_COMMANDS: Final = 1_000_000
 """What the native engine replays in a second or two, and the reference engine in a minute."""
+
+LONG_COMMANDS: Final = 10_000_000
 
 MANY_ENTRIES: Final = 50_000
 """What takes as long, whatever is in them."""
@@ -63,17 +64,21 @@ class SnapshotPace:
     ) -> None:
         self._every = every_commands
         self._each_day = each_day
-        self._newest_bytes = recovered.snapshot_bytes if recovered else 0
+        self.newest_bytes = recovered.snapshot_bytes if recovered else 0
         self._entries = recovered.replayed_entries if recovered else 0
         self._commands = recovered.replayed_commands if recovered else 0
         self._bytes = recovered.replayed_bytes if recovered else 0
 
-    def is_due_after(self, commands: int, entry_bytes: int, *, ends_day: bool) -> bool:
+    def is_due_after(
+        self, commands: int, entry_bytes: int, *, ends_day: bool, retires: bool = False
+    ) -> bool:
         """Count an entry; whether a snapshot falls due with it."""
         self._entries += 1
         self._commands += commands
         self._bytes += entry_bytes
-        if not (self._follows_a_day() if ends_day else self._pays() or self._is_configured()):
+        is_long = retires and self._commands >= LONG_COMMANDS and self._bytes >= self.newest_bytes
+        is_due = self._follows_a_day() if ends_day else self._pays() or self._is_configured()
+        if not (is_due or is_long):
             return False
         self.begin()
         return True
@@ -84,11 +89,11 @@ class SnapshotPace:
         return self._commands >= (self._every or BUSY_COMMANDS) or self._entries >= MANY_ENTRIES
 
     def _pays(self) -> bool:
-        state_bytes = self._newest_bytes + self._commands * COMMAND_BYTES
+        state_bytes = self.newest_bytes + self._commands * COMMAND_BYTES
         return self._entries >= MANY_ENTRIES and self._entries * ENTRY_BYTES >= state_bytes
 
     def _is_configured(self) -> bool:
-        is_large = self._bytes >= self._newest_bytes - SMALL_BYTES
+        is_large = self._bytes >= self.newest_bytes - SMALL_BYTES
         return 0 < self._every <= self._commands and is_large
 
     def begin(self) -> None:
@@ -97,4 +102,4 @@ class SnapshotPace:
 
     def stored(self, size_bytes: int) -> None:
         """The snapshot taken last has so many bytes."""
-        self._newest_bytes = size_bytes
+        self.newest_bytes = size_bytes

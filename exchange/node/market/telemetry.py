@@ -64,6 +64,9 @@ class CoreCollector(Collector):
             ("exchange_pending_commands", "Commands not yet answered", status.pending_commands),
             ("exchange_subscribers", "Readers of all feeds", status.subscribers),
             ("exchange_disk_free_bytes", "Free disk", status.disk_free_bytes),
+            ("exchange_memory_needed_bytes", "Use and reserve", status.memory_needed_bytes),
+            ("exchange_memory_limit_bytes", "Tightest memory limit", status.memory_limit_bytes),
+            ("exchange_rules_version", "Active rules version", status.rules_version),
             ("exchange_alarms", "Alarms raised now", len(status.alarms)),
             (
                 "exchange_kill_switches",

@@ -89,6 +89,7 @@ def test_index_keys_name_each_member_once_and_where_an_instruments_trades_begin(
         (b"T" + number + (1).to_bytes(8, "big"), one),
         (b"M" + number + first, b""),
         (b"M" + (2).to_bytes(4, "big") + first, b""),
+        (b"O" + bytes(4) + first, b"\1\0\2\0\3\0" * 2),
     ]
 
 

@@ -9,7 +9,7 @@ from exchange.model import risk_event as re
 from exchange.model.command import CloseSession
 from exchange.model.enums import AssetClass
 from exchange.model.risk_command import BustTrade
-from tests.recorder import ABC, buy, sell
+from tests.recorder import ABC, HORIZON_NS, buy, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk
 
 SHARE = msgspec.structs.replace(ABC, min_order_qty=5)
@@ -104,6 +104,7 @@ def test_a_trade_is_busted_once_and_only_on_its_day(desk: RiskDesk) -> None:
     assert desk.bust(1) == ["admin_rejected TRADE_BUSTED 1"]
     assert desk.correct(1, price=1_010) == ["admin_rejected TRADE_BUSTED 1"]
     trade(desk, 1, 2, 10, 1_000)
+    desk.ts_ns += 2 * HORIZON_NS
     desk.send(CloseSession(0, *desk.tail()))
     assert desk.bust(2) == ["admin_rejected UNKNOWN_TRADE 2"]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS
 from exchange.model.command import (
     CloseSession,
     Command,
@@ -18,7 +17,7 @@ from exchange.model.command import (
 )
 from exchange.model.enums import AssetClass, OrdStatus, Phase, TimeInForce
 from exchange.model.event import Expired, PhaseChanged
-from tests.recorder import ABC, Recorder, buy, sell, tell
+from tests.recorder import ABC, HORIZON_NS, Recorder, buy, sell, tell
 
 BTC = msgspec.structs.replace(ABC, symbol="BTC", asset_class=AssetClass.CRYPTO)
 GTC = TimeInForce.GTC
@@ -71,7 +70,7 @@ def test_closing_the_market_ends_the_trading_day(venue: Recorder) -> None:
     """R2, R10.1: done orders are forgotten, GTC and GTD stay with their place."""
     venue.send(buy(1, "a", 10, 900), buy(1, "g", 10, 900, time_in_force=GTC))
     venue.send(buy(2, "d", 10, 900, instrument_id=2), buy(2, "e", 10, 900))
-    venue.ts_ns += LATE_NAMES_NS + 1
+    venue.ts_ns += HORIZON_NS + 1
 
     assert venue.told(CloseSession(0, "x", "op")) == [
         "admin_accepted 0",

@@ -15,7 +15,7 @@ from exchange.model.command import (
 )
 from exchange.model.enums import TimeInForce
 from exchange.model.event import Repeated
-from tests.recorder import Recorder, buy, cancel, replace, sell
+from tests.recorder import HORIZON_NS, Recorder, buy, cancel, replace, sell
 
 GTC = TimeInForce.GTC
 
@@ -108,10 +108,10 @@ def test_nothing_is_remembered_of_an_unknown_member(venue: Recorder) -> None:
 
 
 def test_the_memory_is_that_of_the_trading_day(venue: Recorder) -> None:
-    """Live orders are still named by their id; all else of before the last minute is free again."""
+    """Live orders are still named by their id; all else of before the horizon is free again."""
     venue.send(buy(1, "g", 10, 900, time_in_force=GTC), cancel(1, "b", "x"))
     venue.send(replace(1, "g", "g2", qty=15))
-    venue.ts_ns += LATE_NAMES_NS + 1
+    venue.ts_ns += HORIZON_NS + 1
     venue.send(CloseSession(0, "close", "op"), OpenSession(0, "open", "op"))
 
     assert venue.told(buy(1, "g2", 10, 900)) == ["rejected g2 DUPLICATE_CL_ORD_ID"]

@@ -1,0 +1,103 @@
+"""Watch memory and the engine's tables: raise alarms, and stop new orders before memory runs out.
+
+The node needs what it uses plus a reserve: a restart holds a snapshot beside the state, and one
+command may cancel every order.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+
+from exchange.engine.port import NATIVE
+from exchange.engine.retirement_views import Usage, table_limits
+from exchange.errors import NotServing, OutcomeUnknown, Overloaded
+from exchange.node.market.core import MarketCore
+from exchange.node.market.snapshot_pace import SnapshotPace
+from exchange.node.process.memory_limits import memory_limits
+
+log = logging.getLogger("lockstep.node")
+
+ALARM, REOPEN, FULL = 0.80, 0.88, 0.90
+CANCEL_BYTES = 600
+"""The events of one canceled order, in all their copies on the way to the event index."""
+
+GROWTH_BYTES_PER_S = 2 << 30
+"""The need grows no faster; the watch looks again before it could cross the limit."""
+PERIOD_S, PERIOD_S_MIN = 1.0, 0.02
+
+
+def snapshot_bytes(usage: Usage) -> int:
+    """An estimate of the snapshot's size that errs on the large side."""
+    rows = usage.orders + usage.full_ids + usage.trades + usage.requests + usage.records
+    return 200 * rows + 32 * usage.retired_ids + usage.record_bytes
+
+
+class CapacityWatch:
+    """The watch over one market. Event loop thread.
+
+    Attributes:
+        needed_bytes, limit_bytes: of the tightest memory limit, at the last check.
+    """
+
+    def __init__(self, core: MarketCore, pace: SnapshotPace, configured_bytes: int) -> None:
+        self.needed_bytes = self.limit_bytes = 0
+        self._core = core
+        self._pace = pace
+        self._configured_bytes = configured_bytes
+        self._snapshot_bytes = 0
+        self._largest_bytes = pace.newest_bytes
+
+    async def run(self) -> None:
+        """Check until canceled."""
+        try:
+            while True:
+                if self._core.memory.is_closed:
+                    await asyncio.sleep(PERIOD_S)
+                    await self._make_room()
+                else:
+                    room_s = (FULL * self.limit_bytes - self.needed_bytes) / GROWTH_BYTES_PER_S
+                    await asyncio.sleep(min(max(room_s, PERIOD_S_MIN), PERIOD_S))
+                await self.check()
+        except Exception as error:  # outermost: the node must not go on unwatched
+            self._core.fail(error)
+
+    async def check(self) -> None:
+        """Measure once, and set the alarms and the gate."""
+        core = self._core
+        usage = await core.query(lambda engine: engine.usage())
+        crowded = [name for name, used, limit in table_limits(usage) if used >= ALARM * limit]
+        text = f"over {ALARM:.0%} of the limit on {', '.join(crowded)}: see `exctl capacity show`"
+        core.alarms.set("tables", text if crowded else "")
+        try:
+            limits = await asyncio.to_thread(memory_limits, self._configured_bytes)
+        except OSError as error:  # no file descriptor is free, for example
+            log.warning("cannot measure memory: %s", error)
+            return
+        self._snapshot_bytes = snapshot_bytes(usage)
+        self._largest_bytes = max(self._largest_bytes, self._snapshot_bytes)
+        copies = 1.25 if core.engine_name == NATIVE else 5
+        reserve = int(copies * max(self._snapshot_bytes, self._pace.newest_bytes))
+        reserve += CANCEL_BYTES * core.feeds.statistics.open_orders
+        name, used, limit = max(limits, key=lambda one: (one.used + reserve) / one.limit)
+        self.needed_bytes, self.limit_bytes = used + reserve, limit
+        share = self.needed_bytes / limit
+        is_full = share >= (REOPEN if core.memory.is_closed else FULL)
+        core.memory.set(closed=is_full, orders=usage.orders)
+        text = (
+            f"memory need is over {REOPEN if is_full else ALARM:.0%} of {name} "
+            f"({limit >> 20} MiB); a primary refuses new orders "
+            f"{'now' if is_full else f'at {FULL:.0%}'} (MEMORY_FULL). Raise the limit, cancel "
+            "orders or shrink the id window: see `exctl capacity show`"
+        )
+        core.alarms.set("memory", text if share >= ALARM else "")
+
+    async def _make_room(self) -> None:
+        try:
+            if self._core.leadership.may_trade:
+                await self._core.submit(b"", 0)  # ids expire in log time, which needs entries
+            if self._snapshot_bytes < ALARM * min(self._pace.newest_bytes, self._largest_bytes):
+                self._largest_bytes = 0
+                await self._core.create_snapshot()  # a restart would load the larger one
+        except (NotServing, Overloaded, OutcomeUnknown) as error:
+            log.info("no memory is freed now: %s", error)
