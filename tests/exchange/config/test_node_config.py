@@ -11,6 +11,7 @@ import pytest
 
 from exchange.config.node_config import (
     AuthConfig,
+    EncryptionConfig,
     LimitsConfig,
     NodeConfig,
     RetentionConfig,
@@ -37,6 +38,7 @@ metrics_listen = "127.0.0.1:9100"
 [auth]
 mode = "token"
 token_file = "/etc/lockstep/tokens.toml"
+secrets_key_file = "/etc/secrets.key"
 [tls]
 certificate_file = "c.pem"
 key_file = "k.pem"
@@ -62,6 +64,8 @@ keep = 2
 [retention]
 days = 30
 bytes = 6_000_000
+[encryption]
+key = "master.key"
 """
 
 
@@ -84,11 +88,12 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         index_map_bytes=2_000_000,
         reflection=False,
         metrics_listen="127.0.0.1:9100",
-        auth=AuthConfig("token", "/etc/lockstep/tokens.toml"),
+        auth=AuthConfig("token", "/etc/lockstep/tokens.toml", "/etc/secrets.key"),
         tls=TlsConfig(*(str(tmp_path / name) for name in ("c.pem", "k.pem", "ca.pem", "crl.pem"))),
         limits=LimitsConfig(100, 200_000, 300, 400_000, 500_000, 60, 7, 0, 9000, 800, 60, 0, 70),
         snapshots=SnapshotConfig(5, 2),
         retention=RetentionConfig(30, 6_000_000),
+        encryption=EncryptionConfig(str(tmp_path / "master.key")),
     )
 
 
