@@ -110,6 +110,13 @@ def test_the_lock_satisfies_each_requirement() -> None:
             assert lock[canonicalize_name(need.name)] in need.specifier, text
 
 
+def test_the_all_extra_has_every_feature() -> None:
+    extras = PYPROJECT["project"]["optional-dependencies"]
+    included = {name for text in extras["all"] for name in Requirement(text).extras}
+
+    assert included == extras.keys() - {"all", "dev"}
+
+
 def test_each_package_resolves_to_this_tree(tmp_path: Path) -> None:
     """Asked from another folder and without PYTHONPATH, as an installed program would."""
     names: list[str] = _packages()

@@ -127,8 +127,8 @@ class Caller:
         keeps_inside = bool(token) and tls is None
         if keeps_inside and (outside := first_outside(self.endpoints)):
             raise ValueError(
-                f"{outside} is another machine, and without TLS anybody on the way reads the "
-                "token; give tls"
+                f"{outside} is another machine, and without TLS the token could be "
+                "intercepted; give tls"
             )
         self.timeout_s = timeout
         self._metadata = _credentials(member, operator, token)

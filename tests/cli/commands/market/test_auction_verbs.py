@@ -104,7 +104,7 @@ def test_a_day_ends_by_the_exchanges_clock(market: Exctl, monkeypatch: pytest.Mo
     )
     told = market("phase", "end-day", "--yes", code=1).stderr
     assert "SCHEDULE_IN_THE_PAST" in told
-    assert "this machine's clock is behind it" in told
+    assert "this machine's clock is behind" in told
 
 
 def next_day(market: Exctl, before: str) -> int:
@@ -151,7 +151,7 @@ def test_bands_are_set_and_shown(market: Exctl) -> None:
     shown = market("band", "show", "AUC").stdout
     assert "volatility call      2m" in shown
     assert "random end, at most  10s" in shown
-    assert "is no length" in market("band", "set", "AUC", "--call", "soon", code=2).stderr
+    assert "is not a duration" in market("band", "set", "AUC", "--call", "soon", code=2).stderr
     market("band", "set", "AUC", "--random-end", "1h", code=1)
 
 
