@@ -58,12 +58,16 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "exchange.sim",
     ),
     "exchange.node": ANYTHING,  # the composition root
-    "exchange.node.process": ("exchange",),
+    "exchange.node.process": (
+        "exchange",
+        "exchange.config",
+    ),
     "exchange.node.data": (*CORE, "exchange.config", "exchange.sequencer", "storage"),
     "exchange.node.market": (
         *CORE,
         "exchange.feeds",
         "exchange.feeds.history_range",
+        "exchange.config",
         "exchange.gateway",  # gateway.ports, the protocol that the core fulfils
         "exchange.ledger",
         "exchange.sequencer",

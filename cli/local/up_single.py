@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from cli.commands.local.serve import LOG_FORMAT
+from cli.framework.logs import start_logging
 from cli.local.detached import environment, move_in
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoint
 from cli.local.service_process import ServiceProcess, services_notice
@@ -81,7 +81,7 @@ async def _make_ready(
 def set_up_logging(log: Path | None) -> None:
     """Warnings on a terminal, more in a file."""
     level = logging.WARNING if log is None else logging.INFO
-    logging.basicConfig(level=level, format=LOG_FORMAT, stream=sys.stderr)
+    start_logging(level)
 
 
 async def give_demo(endpoints: str, *, bare: bool, timeout_s: float = 10.0) -> None:

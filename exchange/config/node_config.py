@@ -155,6 +155,28 @@ class EncryptionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     key: str = ""
 
 
+class ClockConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where the node reads its clock's error bound.
+
+    Attributes:
+        source: "chrony" or "ptp". With "none" the clock counts as unsynchronised, without an alarm.
+        address: the daemon's socket, or chrony's host; "" = its default.
+        ptp_domain: ptp4l's domain number.
+        warning_us, critical_us: alarm thresholds. Default: 10 and 100 for PTP, 1,000 and 100,000
+            for chrony.
+        max_age_s: chrony's last measurement must be newer; set it above twice its poll interval.
+        period_s: time between readings.
+    """
+
+    source: Literal["none", "chrony", "ptp"] = "none"
+    address: str = ""
+    ptp_domain: Annotated[int, msgspec.Meta(ge=0, le=255)] = 0
+    warning_us: Positive | None = None
+    critical_us: Positive | None = None
+    max_age_s: Positive = 2100
+    period_s: Annotated[float, msgspec.Meta(ge=0.1, le=60)] = 5.0
+
+
 class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Faults on purpose, for tests; refused unless everything is on the loopback.
 
@@ -179,7 +201,8 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         log_map_bytes: most that the file of the log may grow to; not given = what the disk has.
         index_map_bytes: the same for events and snapshots.
         reflection: whether gRPC reflection lists the services.
-        metrics_listen: HOST:PORT of the Prometheus endpoint /metrics, loopback only; "" = none.
+        metrics_listen: HOST:PORT of /metrics and /healthz; "" = none. Beyond loopback it needs
+            `tls.client_ca_file`.
         cluster: who else belongs to it; None = one node with a register of one (`--single`).
     """
 
@@ -202,6 +225,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cluster: ClusterConfig | None = None
     chaos: ChaosConfig = ChaosConfig()
     encryption: EncryptionConfig = EncryptionConfig()
+    clock: ClockConfig = ClockConfig()
 
     def listen_address(self) -> tuple[str, int]:
         """Host and port of the API. Raises OperatorFault if `listen` is not HOST:PORT."""
@@ -256,6 +280,16 @@ def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
     )
 
 
+def check_metrics_listen(listen: str, tls: TlsConfig) -> None:
+    """Refuse a metrics endpoint that other hosts could read without a certificate."""
+    is_protected = tls.certificate_file and tls.client_ca_file
+    if listen and not is_loopback(parse_address("metrics_listen", listen)[0]) and not is_protected:
+        raise OperatorFault(
+            f"metrics_listen = {listen!r} is not a loopback address, so it needs [tls] with "
+            "client_ca_file"
+        )
+
+
 def check_config(config: NodeConfig) -> None:
     """Refuse settings that contradict each other, by name. Raises OperatorFault."""
     if not NODE_NAME.fullmatch(config.node_name):
@@ -266,13 +300,7 @@ def check_config(config: NodeConfig) -> None:
     if not config.data_dir:
         raise OperatorFault('data_dir = "" names no directory; give the path of one')
     config.listen_address()
-    if config.metrics_listen and not is_loopback(
-        parse_address("metrics_listen", config.metrics_listen)[0]
-    ):
-        raise OperatorFault(
-            f"metrics_listen = {config.metrics_listen!r} has neither TLS nor authentication, so it "
-            "must be a loopback address; put a proxy in front of it"
-        )
+    check_metrics_listen(config.metrics_listen, config.tls)
     tls = config.tls
     if bool(tls.certificate_file) != bool(tls.key_file):
         raise OperatorFault("tls.certificate_file and tls.key_file go together: give both or none")

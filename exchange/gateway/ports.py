@@ -54,6 +54,7 @@ class NodeStatus(NamedTuple):
     newest_rules_version: int = 0
     memory_needed_bytes: int = 0
     memory_limit_bytes: int = 0
+    clock_error_ns: int | None = None
 
 
 class EventRange(NamedTuple):

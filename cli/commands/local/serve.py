@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework import exit_codes
+from cli.framework.logs import start_logging
 
 if TYPE_CHECKING:
     from exchange.node.composition import AnyNode
@@ -23,8 +24,6 @@ operator's own GRPC_EXPERIMENTS counts."""
 VERBOSITY = "NONE"
 """Of gRPC's core, likewise. Else it tells of each handshake that fails and of each wrong header:
 anybody who reaches the port could fill the disk with the node's log."""
-
-LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
 
 @click.command("serve")
@@ -52,7 +51,7 @@ def serve_command(config_path: Path) -> None:
     from exchange.errors import OperatorFault
     from exchange.node.composition import serve
 
-    logging.basicConfig(level=logging.INFO, format=LOG_FORMAT, stream=sys.stderr)
+    start_logging(logging.INFO)
     try:
         config = load_config(config_path)
     except OperatorFault as error:

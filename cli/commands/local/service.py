@@ -9,8 +9,8 @@ from pathlib import Path
 
 import click
 
-from cli.commands.local.serve import LOG_FORMAT
 from cli.framework import exit_codes
+from cli.framework.logs import start_logging
 from cli.framework.verb import noun
 from cli.local.local_exchange import DEFAULT_DATA, running
 from cli.local.service_process import SERVICES_FILE
@@ -68,7 +68,7 @@ def run_command(
     from exchange.services.runtime.process import serve
     from exchange.services.runtime.settings import apply_overrides, make_plan
 
-    logging.basicConfig(level=logging.WARNING, format=LOG_FORMAT, stream=sys.stderr)
+    start_logging(logging.WARNING)
     logging.getLogger("lockstep").setLevel(logging.INFO)
 
     def on_ready(lines: list[str]) -> None:

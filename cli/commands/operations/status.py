@@ -58,6 +58,13 @@ CELLS: dict[str, Callable[[NodeStatus], object]] = {
     "memory": _own(lambda node: f"{node.memory_bytes // MIB} MiB"),
     "queued": _own(lambda node: f"{node.queued_bytes // KIB} KiB"),
     "disk free": _own(lambda node: f"{node.disk_free_bytes / GIB:.1f} GiB"),
+    "clock": _own(
+        lambda node: (
+            f"{node.clock_error_ns / 1000:.1f} us"
+            if node.HasField("clock_error_ns")
+            else "unsynchronised"
+        )
+    ),
     "day": lambda node: node.trading_day,
     "open orders": lambda node: None if node.kind == "arbiter" else node.open_orders,
     "pending": lambda node: node.pending_commands,
@@ -69,9 +76,19 @@ CELLS: dict[str, Callable[[NodeStatus], object]] = {
 """What stands in a column; None = not known."""
 
 _HEAD = dict.fromkeys(("node", "role", "endpoint", "pid", "healthy", "epoch", "durable"), False)
-_REST = ("committed", "applied", "digest", "behind", "memory", "queued", "disk free", "version")
+_REST = (
+    "committed",
+    "applied",
+    "digest",
+    "behind",
+    "memory",
+    "queued",
+    "disk free",
+    "clock",
+    "version",
+)
 CLUSTER = {**_HEAD, "lag ms": False, "in sync": True, **dict.fromkeys(_REST, True), "rules": True}
-_REST_OF_ONE = ("applied", "day", "pending", "readers", "disk free", "version", "engine")
+_REST_OF_ONE = ("applied", "day", "pending", "readers", "disk free", "clock", "version", "engine")
 SINGLE = {**_HEAD, "open orders": False, **dict.fromkeys(_REST_OF_ONE, True), "rules": True}
 """Columns in their order; True = only with --wide. The others fit a terminal of 80 characters."""
 

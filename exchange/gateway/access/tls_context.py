@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import ssl
+from collections.abc import Mapping
+from typing import Any
 
 from exchange.config.node_config import TlsConfig
 from exchange.errors import OperatorFault
+from exchange.gateway.access.auth import CertificateAuthenticator
+from exchange.gateway.access.principal import Principal
 
 
 def server_context(tls: TlsConfig) -> ssl.SSLContext | None:
@@ -23,3 +27,12 @@ def server_context(tls: TlsConfig) -> ssl.SSLContext | None:
         files = ", ".join(filter(None, (tls.certificate_file, tls.key_file, tls.client_ca_file)))
         raise OperatorFault(f"[tls]: cannot use {files}: {error}") from error
     return context
+
+
+def certificate_owner(fields: Mapping[str, Any]) -> Principal:
+    """The member or operator that a verified certificate names, from `getpeercert()`."""
+    names = [str(pair[1]) for pair in fields.get("subjectAltName", ())]
+    subject = [pair for part in fields.get("subject", ()) for pair in part]
+    names += [pair[1] for pair in subject if pair[0] == "commonName"]
+    peer = {"x509_common_name": [name.encode() for name in names]}
+    return CertificateAuthenticator().principal({}, peer, is_operator_call=False)

@@ -171,6 +171,7 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         newest_rules_version=status.newest_rules_version,
         memory_needed_bytes=status.memory_needed_bytes,
         memory_limit_bytes=status.memory_limit_bytes,
+        clock_error_ns=status.clock_error_ns,
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
     return node

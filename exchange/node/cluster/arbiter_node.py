@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from exchange import __version__
-from exchange.config.address import join_address, parse_address
+from exchange.config.address import join_address
 from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
@@ -22,7 +22,7 @@ from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
 from exchange.node.cluster.members import Members
 from exchange.node.market.alarms import Alarms
-from exchange.node.market.telemetry import MetricsServer, VoterCollector
+from exchange.node.market.telemetry import VoterCollector, serve_node_metrics
 from exchange.node.process.fail_stop import fail_stop
 from replication.links.port import LinkError
 from replication.links.tls import TlsEndpoint
@@ -59,7 +59,7 @@ class ArbiterNode:
         self._endpoint: TlsEndpoint | None = None
         self._register: RaftRegister | None = None
         self._server: GatewayServer | None = None
-        self._metrics: MetricsServer | None = None
+        self._metrics: asyncio.Server | None = None
         self._problem = ""
         self._alarms = Alarms()
         self._watch: asyncio.Task[None] | None = None
@@ -92,9 +92,12 @@ class ArbiterNode:
             self._endpoint.start()
             register.start()
             await self._server.start()
-            if self.config.metrics_listen:
-                address = parse_address("metrics_listen", self.config.metrics_listen)
-                self._metrics = MetricsServer(VoterCollector(self._figures), *address)
+            self._metrics = await serve_node_metrics(
+                self.config,
+                VoterCollector(self._figures),
+                self._alarms,
+                lambda: register.status().healthy,
+            )
             self._watch = asyncio.create_task(self._watch_disk(), name="disk")
         except (LinkError, RegisterError, OSError) as error:
             await self.stop()
@@ -109,7 +112,7 @@ class ArbiterNode:
         if self._watch is not None:
             self._watch.cancel()
         if self._metrics is not None:
-            await asyncio.to_thread(self._metrics.stop)
+            self._metrics.close()
             self._metrics = None
         if self._server is not None:
             await self._server.stop()
@@ -146,7 +149,6 @@ class ArbiterNode:
         self._problem = why
         self._on_fault(RegisterError(why))
 
-    # Scraper's thread.
     def _figures(self) -> tuple[int, int, int]:
         epoch = self._register.read().epoch if self._register is not None else 0
         return epoch, free_bytes(self._path), len(self._alarms.texts)

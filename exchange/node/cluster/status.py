@@ -101,6 +101,7 @@ def _row(
         newest_rules_version=0,
         memory_needed_bytes=0,
         memory_limit_bytes=0,
+        clock_error_ns=None,
         engine="",
         codec="",
         durability="",

@@ -32,6 +32,11 @@ class Alarms:
         return self._texts.get(name, "")
 
     @property
+    def names(self) -> tuple[str, ...]:
+        """The names of all raised alarms."""
+        return tuple(self._texts)
+
+    @property
     def texts(self) -> tuple[str, ...]:
         """All that are raised, the oldest first."""
         return tuple(self._texts.values())

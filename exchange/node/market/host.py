@@ -21,13 +21,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from exchange import __version__
-from exchange.config.address import join_address, parse_address
+from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, RetentionConfig
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
 from exchange.feeds.history import History
+from exchange.gateway.access.access_log import Origin
 from exchange.gateway.access.credentials import Credentials
+from exchange.gateway.access.principal import Principal
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ports import NodeStatus, SnapshotResult
 from exchange.gateway.server import GatewayServer
@@ -41,7 +43,8 @@ from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.engine_recovery import known_committed, recover_engine
 from exchange.node.market.pruner import Pruner
 from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
-from exchange.node.market.telemetry import CoreCollector, MetricsServer
+from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
+from exchange.node.process.clock_health import ClockHealth
 from exchange.sequencer.clock import FOLLOW_NS, BentClock, SystemClock
 from exchange.sequencer.ports import PRIMARY, ReplicatedLog
 from exchange.sequencer.recovery import RecoveryReport
@@ -109,12 +112,13 @@ class MarketHost:
         self._around = around
         self._started_at_ns = time.time_ns()
         self._clock = clock_of(config)
+        self._clock_health = ClockHealth(config.clock)
         self._core: MarketCore | None = None
         self._capacity: CapacityWatch | None = None
         self._pruner: Pruner | None = None
         self._credentials: Credentials | None = None
         self._server: GatewayServer | None = None
-        self._metrics: MetricsServer | None = None
+        self._metrics: asyncio.Server | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
     @property
@@ -195,13 +199,14 @@ class MarketHost:
         await self._show()
         self._server.look_at_files(self.alarms.set)
         await self._server.start()
-        if self.config.metrics_listen:
-            address = parse_address("metrics_listen", self.config.metrics_listen)
-            self._metrics = MetricsServer(CoreCollector(core), *address)
+        self._metrics = await serve_node_metrics(
+            self.config, CoreCollector(core), self.alarms, self._is_ready
+        )
         loop = asyncio.get_running_loop()
         self._tasks = [
             loop.create_task(self._capacity.run(), name="capacity"),
             loop.create_task(self._watch_disk(), name="disk"),
+            loop.create_task(self._watch_clock(self._credentials), name="clock"),
             loop.create_task(self._watch_leadership(), name="leadership"),
         ]
 
@@ -213,7 +218,7 @@ class MarketHost:
             await asyncio.wait(self._tasks)
         self._tasks = []
         if self._metrics is not None:
-            self._metrics.stop()
+            self._metrics.close()
             self._metrics = None
         if self._server is not None:
             await self._server.stop()
@@ -294,10 +299,24 @@ class MarketHost:
             engine=core.engine_name,
             codec=self._server.codec_name if self._server else "",
             durability="sync",
+            clock_error_ns=self._clock_health.error_ns,
             committed_seq=self._log.committed_index,
             may_serve=core.leadership.may_trade,
         )
         return self._around.describe(own)
+
+    def _is_ready(self) -> bool:
+        """A data node of a cluster is ready only in sync, when another may safely stop."""
+        cluster = self.config.cluster
+        if cluster is not None and cluster.kind == "data":
+            return self.core.status()[0].in_sync
+        return self.core.leadership.may_read
+
+    async def _watch_clock(self, credentials: Credentials) -> None:
+        origin = Origin(
+            credentials.access_log, Principal(), "", f"clock of {self.config.node_name}"
+        )
+        await self._clock_health.watch(self.alarms.set, partial(origin.record, "clock"))
 
     async def _watch_leadership(self) -> None:
         leadership, shown, told = self.core.leadership, None, None

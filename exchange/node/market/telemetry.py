@@ -1,40 +1,21 @@
-"""Metrics: what a Prometheus server scrapes from a node.
-
-Names and the translation of figures that the core keeps anyway; nothing is counted here, so nothing
-is paid on the order path. The gRPC counters are the gateway's and share the registry.
-
-| metric                                   | type    | unit                                        |
-|------------------------------------------|---------|---------------------------------------------|
-| exchange_log_durable_index               | gauge   | log index that is on disk                   |
-| exchange_log_applied_index               | gauge   | log index that was applied and delivered    |
-| exchange_log_committed_index             | gauge   | log index that is known to be committed     |
-| exchange_takes_commands                  | gauge   | 1 on the primary with its lease, else 0     |
-| exchange_age_seconds                     | gauge   | since this node knew everything committed   |
-| exchange_event_seq                       | gauge   | newest event sequence number                |
-| exchange_epoch                           | gauge   | leadership                                  |
-| exchange_open_orders                     | gauge   | orders                                      |
-| exchange_pending_commands                | gauge   | commands admitted, not yet answered         |
-| exchange_subscribers                     | gauge   | readers of all feeds                        |
-| exchange_disk_free_bytes                 | gauge   | bytes                                       |
-| exchange_alarms                          | gauge   | alarms raised now                           |
-| exchange_kill_switches                   | gauge   | kill switches engaged                       |
-| exchange_orders_accepted_total           | counter | orders since start                          |
-| exchange_orders_rejected_total{reason}   | counter | orders since start, by reject reason        |
-| exchange_trades_total                    | counter | trades since start                          |
-
-An arbiter has no market: it tells exchange_epoch, exchange_disk_free_bytes and exchange_alarms.
-"""
+"""A node's Prometheus metrics (docs/monitoring.md), read from its state at scrape time."""
 
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from prometheus_client import REGISTRY, start_http_server
+from prometheus_client import REGISTRY, CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
-from exchange.errors import OperatorFault
+from exchange.config.node_config import NodeConfig
+from exchange.gateway.ports import NodeStatus
+from exchange.gateway.scrape import serve_metrics
+from exchange.node.market.alarms import Alarms
+from exchange.sequencer.ports import PRIMARY
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
@@ -43,14 +24,15 @@ if TYPE_CHECKING:
 
 
 class CoreCollector(Collector):
-    """Reads one core at scrape time, on the scraper's thread: plain integers, no locks."""
+    """Reads one core at scrape time."""
 
     def __init__(self, core: MarketCore) -> None:
         self._core = core
 
     def collect(self) -> Iterator[Metric]:
-        """The families of the module docstring."""
-        status = self._core.status()[0]
+        """All families."""
+        status, *peers = self._core.status()
+        yield from _health(status, peers)
         statistics = self._core.feeds.statistics
         gauges = (
             ("exchange_log_durable_index", "Log index that is on disk", status.durable_seq),
@@ -88,51 +70,55 @@ class CoreCollector(Collector):
         yield rejected
 
 
+def _health(own: NodeStatus, peers: list[NodeStatus]) -> Iterator[Metric]:
+    error_ns = own.clock_error_ns
+    bound = math.inf if error_ns is None else error_ns / 1e9
+    yield GaugeMetricFamily("exchange_clock_error_seconds", "Inf = unsynchronised", value=bound)
+    if peers and own.role == PRIMARY:
+        copies = sum(node.in_sync for node in (own, *peers))
+        yield GaugeMetricFamily("exchange_in_sync_copies", "Copies of the log", value=copies)
+        lag = GaugeMetricFamily("exchange_follower_lag_seconds", "Lag", labels=["follower"])
+        for peer in peers:
+            if peer.kind != "arbiter" and peer.connected:
+                lag.add_metric([peer.name], peer.lag_ms / 1e3)
+        yield lag
+
+
 class VoterCollector(Collector):
     """Tells how a node without a market is.
 
     Args:
-        read: epoch, free bytes of the disk, alarms that are raised; called on the scraper's thread.
+        read: epoch, free bytes of the disk, alarms that are raised.
     """
 
     def __init__(self, read: Callable[[], tuple[int, int, int]]) -> None:
         self._read = read
 
     def collect(self) -> Iterator[Metric]:
-        """Three of the families of the module docstring."""
+        """The families that need no market."""
         epoch, free, alarms = self._read()
         yield GaugeMetricFamily("exchange_epoch", "Leadership", value=epoch)
         yield GaugeMetricFamily("exchange_disk_free_bytes", "Free disk", value=free)
         yield GaugeMetricFamily("exchange_alarms", "Alarms raised now", value=alarms)
 
 
-class MetricsServer:
-    """The /metrics endpoint of a node; binds when made.
+class _NodeCollector(Collector):
+    def __init__(self, collector: Collector, alarms: Alarms) -> None:
+        self._collector, self._alarms = collector, alarms
 
-    Raises:
-        OperatorFault: the address cannot be listened on.
-    """
+    def collect(self) -> Iterator[Metric]:
+        raised = GaugeMetricFamily("exchange_alarm", "1 = raised", labels=["alarm"])
+        for name in self._alarms.names:
+            raised.add_metric([name], 1)
+        yield from (*self._collector.collect(), raised, *REGISTRY.collect())
 
-    def __init__(self, collector: Collector, host: str, port: int) -> None:
-        self._collector = collector
-        REGISTRY.register(self._collector)
-        try:
-            self._server, self._thread = start_http_server(port, host, REGISTRY)
-        except OSError as error:
-            REGISTRY.unregister(self._collector)
-            raise OperatorFault(
-                f"cannot serve metrics on {host}:{port}: {error.strerror}; change metrics_listen"
-            ) from error
 
-    @property
-    def port(self) -> int:
-        """The port in use."""
-        return int(self._server.server_port)
-
-    def stop(self) -> None:
-        """Stop serving."""
-        stop: Callable[[], None] = self._server.shutdown
-        stop()
-        self._server.server_close()
-        self._thread.join()
-        REGISTRY.unregister(self._collector)
+async def serve_node_metrics(
+    config: NodeConfig, collector: Collector, alarms: Alarms, is_ready: Callable[[], bool]
+) -> asyncio.Server | None:
+    """Listen on `metrics_listen`, if it is set. Raises OperatorFault."""
+    if not config.metrics_listen:
+        return None
+    registry = CollectorRegistry(auto_describe=True)
+    registry.register(_NodeCollector(collector, alarms))
+    return await serve_metrics(config.metrics_listen, config.tls, registry, is_ready)

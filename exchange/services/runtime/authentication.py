@@ -28,6 +28,7 @@ from exchange.gateway.access.identities import KEYS, TOKEN_FILE_PREFIX, hash_sec
 from exchange.gateway.access.key_auth import KeyAuthenticator
 from exchange.gateway.access.permissions import READ
 from exchange.gateway.access.principal import Principal
+from exchange.gateway.access.tls_context import certificate_owner
 from exchange.services.runtime.cluster_link import ClusterLink, log
 from exchange.services.runtime.reference_data import ReferenceData
 
@@ -158,11 +159,7 @@ class Authentication:
             fields = connection.getpeercert() if connection else None
             if connection is None or not fields:
                 raise ClientFault("NOT_AUTHENTICATED", "give an API key or a client certificate")
-            names = [str(pair[1]) for pair in fields.get("subjectAltName", ())]
-            subject = [pair for part in fields.get("subject", ()) for pair in part]
-            names += [pair[1] for pair in subject if pair[0] == "commonName"]
-            peer = {"x509_common_name": [name.encode() for name in names]}
-            owner = CertificateAuthenticator().principal({}, peer, is_operator_call=False)
+            owner = certificate_owner(fields)
             if not owner.name:
                 raise ClientFault("NOT_AUTHENTICATED", "the certificate has no member:NAME")
             pem = ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b"")

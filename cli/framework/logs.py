@@ -1,0 +1,40 @@
+"""Logging of the long-running commands, as text or as one JSON object per line."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+from datetime import UTC, datetime
+
+import click
+
+VARIABLE = "LOCKSTEP_LOG_FORMAT"
+TEXT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
+
+
+class JsonFormatter(logging.Formatter):
+    """Keeps a traceback inside its record's line."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        """The record as one line."""
+        fields = {
+            "time": datetime.fromtimestamp(record.created, UTC).isoformat(),
+            "level": record.levelname.lower(),
+            "logger": record.name,
+            "message": record.getMessage(),
+        }
+        if record.exc_info:
+            fields["exception"] = self.formatException(record.exc_info)
+        return json.dumps(fields)
+
+
+def start_logging(level: int) -> None:
+    """Log to stderr. The format comes from the environment, so child processes share it."""
+    formatters = {"text": logging.Formatter(TEXT), "json": JsonFormatter()}
+    name = os.environ.get(VARIABLE, "").strip().lower() or "text"
+    if name not in formatters:
+        raise click.UsageError(f"{VARIABLE} is {name!r}; use text or json")
+    handler = logging.StreamHandler()
+    handler.setFormatter(formatters[name])
+    logging.basicConfig(level=level, handlers=[handler])

@@ -1,0 +1,81 @@
+# Scrape each cluster as one job whose name starts with "lockstep".
+groups:
+  - name: lockstep
+    rules:
+      - alert: LockstepNoLeader
+        expr: max by (job) (exchange_takes_commands) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: No node accepts orders
+          runbook: docs/monitoring.md#lockstepnoleader
+      - alert: LockstepProcessDown
+        expr: up{job=~"lockstep.*"} == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: A node or service process does not answer
+          runbook: docs/monitoring.md#lockstepprocessdown
+      - alert: LockstepSingleCopy
+        expr: exchange_in_sync_copies < 2
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Only one copy of the log is in sync
+          runbook: docs/monitoring.md#lockstepsinglecopy
+      - alert: LockstepReplicationLag
+        expr: exchange_follower_lag_seconds > 0.1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: A follower lags by more than 100 ms
+          runbook: docs/monitoring.md#lockstepreplicationlag
+      - alert: LockstepDigestMismatch
+        expr: max_over_time(exchange_alarm{alarm=~"STATE_DIFFERS_.*"}[15m]) == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: A follower computed a different state
+          runbook: docs/monitoring.md#lockstepdigestmismatch
+      - alert: LockstepFeedGap
+        expr: lockstep_service_alarm{alarm=~"gap|multicast"} == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: A feed lost events or cannot send
+          runbook: docs/monitoring.md#lockstepfeedgap
+      - alert: LockstepServiceLag
+        expr: lockstep_service_lag_events > 100000
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A service is more than 100,000 events behind
+          runbook: docs/monitoring.md#lockstepservicelag
+      - alert: LockstepCapacity
+        expr: exchange_alarm{alarm=~"capacity.*|memory|disk|retention"} == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: Memory, disk or a table is nearly full
+          runbook: docs/monitoring.md#lockstepcapacity
+      - alert: LockstepCertificateExpiry
+        expr: exchange_alarm{alarm=~".*certificates?"} == 1 or lockstep_service_alarm{alarm="certificate"} == 1
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate expires within a month or is unusable
+          runbook: docs/monitoring.md#lockstepcertificateexpiry
+      - alert: LockstepClockError
+        expr: exchange_alarm{alarm=~"clock.*"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A clock is unsynchronised, inaccurate or was stepped
+          runbook: docs/monitoring.md#lockstepclockerror
+      - alert: LockstepUnhealthy
+        expr: exchange_alarms > 0 or lockstep_service_healthy == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An alarm has been raised for five minutes
+          runbook: docs/monitoring.md#lockstepunhealthy
