@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import msgspec
 from aiohttp import web
 
-from exchange.services.runtime import Permission, Principal
+from exchange.services.runtime import Principal
 from exchange.services.web.binance import user_data
 from exchange.services.web.binance.endpoints import ENDPOINTS, Json, authenticate
 from exchange.services.web.binance.errors import binance_error
@@ -20,6 +20,7 @@ from exchange.services.web.gateway import GATEWAY, Call
 from exchange.services.web.market.units import DIGITS_MAX
 from exchange.services.web.problems import Problem, invalid, problem_of
 from exchange.services.web.streaming.peer import Peer
+from exchange.services.web.streaming.protocol import meter
 from exchange.services.web.streaming.topic import BARE, Source
 
 
@@ -63,7 +64,7 @@ class StreamSession:
 
     async def answer(self, fields: Json) -> Json:
         """Carry out a request."""
-        self._call.admit(Permission.PUBLIC)
+        meter(self._call, self._peer)
         request = convert(fields, StreamRequest)
         match request.method:
             case "SUBSCRIBE":
@@ -143,7 +144,7 @@ async def _serve(call: Call, peer: Peer, answer: Callable[[Json], Awaitable[Json
 async def handle_streams(request: web.Request) -> web.StreamResponse:
     """Serve the streams in the URL and those subscribed later. A number in the path is ignored."""
     call = anonymous(request)
-    call.admit(Permission.PUBLIC)
+    meter(call)
     names = (request.match_info.get("streams") or request.query.get("streams", "")).split("/")
     sources = await _sources(call, [name for name in names if name and not name.isdigit()])
     async with call.gateway.hub.connection(request, is_native=False) as peer:
@@ -159,7 +160,7 @@ async def handle_streams(request: web.Request) -> web.StreamResponse:
 async def handle_api(request: web.Request) -> web.StreamResponse:
     """Serve the WebSocket API."""
     call = anonymous(request)
-    call.admit(Permission.PUBLIC)
+    meter(call)
     async with call.gateway.hub.connection(request, is_native=False) as peer:
         await _serve(call, peer, partial(_answer_api, call, peer))
     return peer.socket

@@ -10,6 +10,7 @@ from typing import Any, TypeVar, get_type_hints
 import msgspec
 from aiohttp import web
 
+from exchange.config.address import is_loopback
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.decoding import Params, convert, json_object
 from exchange.services.web.gateway import GATEWAY, Call
@@ -51,6 +52,17 @@ def channel(
     return register
 
 
+def meter(call: Call, peer: Peer | None = None) -> None:
+    """Count a handshake, or a request of `peer`, against the read rate.
+
+    All clients behind a local proxy share one address, so loopback is metered by connection.
+    """
+    if not is_loopback(call.address):
+        call.admit(Permission.PUBLIC)
+    elif peer:
+        call.gateway.reads.take(f"socket {id(peer)}")
+
+
 class Auth(Params, frozen=True):
     """Signs the connection in."""
 
@@ -88,7 +100,7 @@ class Session:
 
     async def _dispatch(self, fields: dict[str, Any], reply: dict[str, object]) -> None:
         call, peer = self._call, self._peer
-        call.admit(Permission.PUBLIC)
+        meter(call, peer)
         match fields.pop("op", None):
             case "subscribe":
                 source = await _source(call, fields)
@@ -154,7 +166,7 @@ def _render(topic: str, update: Update, before: Update | None) -> list[object]:
 async def _handle(request: web.Request) -> web.StreamResponse:
     gateway = request.app[GATEWAY]
     call = await gateway.caller(request)
-    call.admit(Permission.PUBLIC)
+    meter(call)
     async with gateway.hub.connection(request, is_native=True) as peer:
         session = Session(peer, call)
         async for data in peer.requests():
