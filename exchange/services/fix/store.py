@@ -4,14 +4,15 @@ One transaction holds a session's sequence numbers, its messages, the requests t
 answer, and its position in the execution stream. So a report is either stored under a sequence
 number or read from the exchange again, never both.
 
-Commits run on the event loop: two lie on each order's path, and a hop to a thread would cost more
-than the commit. A log row holds all messages of one commit.
+Two commits lie on each order's path. They run on the event loop and directly on the driver, because
+a thread and SQLAlchemy each cost more than the commit. A log row holds all messages of one commit.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import sqlalchemy as sa
@@ -56,31 +57,47 @@ class TakenOverError(Exception):
 
 
 class SessionStore:
-    """All sessions, on one database connection."""
+    """All sessions."""
 
     def __init__(self, engine: sa.Engine, *, fsync: bool) -> None:
-        self._connection = engine.connect()
-        self._mark = "?" if engine.dialect.name == "sqlite" else "%s"
-        if engine.dialect.name == "sqlite":
-            pragma = f"PRAGMA synchronous={'FULL' if fsync else 'NORMAL'}"
-            self._connection.connection.cursor().execute(pragma)
+        self._engine = engine
+        self._is_sqlite = engine.dialect.name == "sqlite"
+        self._fsync = fsync
+        self._connection: sa.PoolProxiedConnection | None = None
 
     def close(self) -> None:
-        """Give the connection back."""
-        self._connection.close()
+        """Disconnect. The next transaction connects again."""
+        if self._connection is not None:
+            self._connection.invalidate()
+            self._connection = None
 
-    def transaction(self) -> sa.RootTransaction:
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
         """A context for `execute`."""
-        return self._connection.begin()
+        try:
+            if self._connection is None:
+                self._connection = self._engine.raw_connection()
+                self._cursor = self._connection.cursor()
+                if self._is_sqlite:
+                    self.execute(f"PRAGMA synchronous={'FULL' if self._fsync else 'NORMAL'}")
+            if self._is_sqlite:
+                self.execute("BEGIN")
+            yield
+            self._connection.commit()
+        except BaseException:
+            self.close()
+            raise
 
-    def execute(self, sql: str, *values: object) -> sa.CursorResult[Any]:
-        """Run a statement whose parameters are question marks."""
-        return self._connection.exec_driver_sql(sql.replace("?", self._mark), values)
+    def execute(self, sql: str, *values: object) -> int:
+        """Run a statement whose parameters are question marks. Returns the rows affected."""
+        self._cursor.execute(sql if self._is_sqlite else sql.replace("?", "%s"), values)
+        return self._cursor.rowcount
 
     def read(self, sql: str, *values: object) -> list[Any]:
-        """The rows of a query."""
-        with self.transaction():
-            return list(self.execute(sql, *values))
+        """The rows of a statement, in a transaction of its own."""
+        with self._engine.begin() as db:
+            sql = sql if self._is_sqlite else sql.replace("?", "%s")
+            return list(db.exec_driver_sql(sql, values))
 
     def sessions(self) -> list[Any]:
         """The rows of all sessions."""
@@ -109,10 +126,8 @@ class SessionStore:
 
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""
-        with self.transaction():
-            sql = "UPDATE fix_sessions SET revision = revision + 1 WHERE comp_id = ? RETURNING *"
-            row = self.execute(sql, comp_id).one()
-        return StoredJournal(self, row)
+        sql = "UPDATE fix_sessions SET revision = revision + 1 WHERE comp_id = ? RETURNING *"
+        return StoredJournal(self, self.read(sql, comp_id)[0])
 
     def log(self, comp_id: str) -> Iterator[tuple[int, str, str]]:
         """Time in nanoseconds, direction and text of the log entries, newest first."""
@@ -226,7 +241,7 @@ class StoredJournal:
         self.log("event", f"sequence numbers reset to in {next_in}, out {next_out}")
 
     def commit(self) -> None:
-        """Store all changes in one transaction. Raises TakenOverError or SQLAlchemyError."""
+        """Store all changes in one transaction. Raises TakenOverError or a database error."""
         numbers = (self.next_in, self.next_out)
         if not self._entries and not self._changes and numbers == self._stored:
             return
@@ -238,7 +253,7 @@ class StoredJournal:
                 "unanswered = ? WHERE comp_id = ? AND revision = ?",
                 *(self.begin_string, self._generation, self.reset_s, *numbers, self.event_seq),
                 *(msgpack.encode(self.unanswered), name, self._revision),
-            ).rowcount:
+            ):
                 raise TakenOverError(f"another gateway has taken over FIX session {name}")
             if self._entries:
                 execute(

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
 from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
 from exchange.services.fix.application.values import (
     CAPACITIES,
     FLAGS,
@@ -28,10 +30,9 @@ from exchange.services.fix.protocol.tags import Tag, named
 
 # Ignoring one of these would execute another order than the one that was meant.
 _UNSUPPORTED = frozenset({168, 210, 388, 389, 516, 847, 1100})
-_SPECIAL = _UNSUPPORTED | {
-    *(15, 18, 99, 100, 110, 111, 126, 152, 211, 432, 528, 1084, 1094, 1138, 2362, 2964),
-    *(20001, 20002, 20003),
-}
+_SPECIAL = _UNSUPPORTED | {99, 110, 111, 126, 152, 211, 432, 1094, 1138, 20001, 20002, 20003}
+_TEMPLATE_TAGS = (1, 15, 18, 40, 54, 59, 100, 528, 1084, 2362, 2964)
+_TEMPLATE_BYTES_MAX = 1024
 _TRAILING = "a"
 _INSTRUCTIONS: dict[str, int] = {**FLAGS, **dict.fromkeys((*PEGS, _TRAILING, "1", "5"), 0)}
 _PEG_PRICE_TYPES = {"2": "M", "4": "P", "5": "R", "8": _TRAILING}
@@ -59,11 +60,29 @@ class LiveOrder(NamedTuple):
 
 
 def new_order(message: Message, instrument: Instrument) -> pb.NewOrder:
-    """A NewOrderSingle."""
+    """A NewOrderSingle. Plain ones start from a cached translation of their recurring tags."""
+    is_special = message[40] == "P" or not _SPECIAL.isdisjoint(message.tags)
+    if is_special or len(message.raw) > _TEMPLATE_BYTES_MAX:
+        return _translate(message, instrument)
+    template, px, qty = _template(instrument, *map(message.get, _TEMPLATE_TAGS))
+    order = pb.NewOrder.FromString(template)
+    order.cl_ord_id = message[11]
+    order.order_qty = units(38, message.get(38), qty)
+    order.price = price(44, message.get(44), px)
+    return order
+
+
+@lru_cache(maxsize=4096)
+def _template(instrument: Instrument, *texts: str | None) -> tuple[bytes, PriceScale, int]:
+    message = Message((tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text)
+    return _translate(message, instrument).SerializeToString(), *scales(instrument)
+
+
+def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
     px, qty = scales(instrument)
     get = message.get
     order = pb.NewOrder(
-        cl_ord_id=message[11],
+        cl_ord_id=get(11),
         symbol=instrument.symbol,
         side=choice(SIDES, 54, message[54]),
         ord_type=choice(ORD_TYPES, 40, message[40]),
@@ -73,12 +92,11 @@ def new_order(message: Message, instrument: Instrument) -> pb.NewOrder:
         account=get(1),
         flags=px.order_flags | SHORT_SALES.get(message[54], 0),
     )
-    if not _SPECIAL.isdisjoint(message.tags) or message[40] == "P":
-        _add_instructions(order, message, instrument)
-        _add_expiry(order, message)
-        terms = _terms(order, message, instrument)
-        if terms.ByteSize():
-            order.terms.CopyFrom(terms)
+    _add_instructions(order, message, instrument)
+    _add_expiry(order, message)
+    terms = _terms(order, message, instrument)
+    if terms.ByteSize():
+        order.terms.CopyFrom(terms)
     return order
 
 

@@ -127,6 +127,9 @@ class Dispatcher:
                             desk.refuse(message, error)
                         except ClientError as error:
                             desk.refuse(message, RefusalError(str(error)))
+                        except Exception:  # outermost: a stored request must not fail every logon
+                            self._peer.ctx.log.exception("cannot handle %r", message.redacted())
+                            desk.refuse(message, RefusalError("the gateway failed on this request"))
                         break
             if connection.closed.is_set():
                 return

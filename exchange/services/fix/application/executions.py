@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import aclosing
+from operator import attrgetter
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -27,6 +28,7 @@ LIVE_ORDERS_MAX = 50_000
 
 _ACKNOWLEDGED = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_REPLACED})
 _REFUSED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
+_live_fields = attrgetter(*LiveOrder._fields)
 _DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
 
 
@@ -224,13 +226,4 @@ class Executions:
 
 def live_order(order: pb.ExecutionReport | api.Order) -> LiveOrder:
     """What is cached of an order."""
-    return LiveOrder(
-        order.order_id,
-        order.symbol,
-        order.side,
-        order.ord_type,
-        order.time_in_force,
-        order.flags,
-        order.account,
-        order.ord_status,
-    )
+    return tuple.__new__(LiveOrder, _live_fields(order))

@@ -56,12 +56,12 @@ class OrderEntry(Desk):
     async def start(self) -> list[Message]:
         """Start reporting. Returns the requests of earlier connections that are still to do."""
         recovered, self._recovered = self._recovered, []
-        if recovered:
-            for message in reversed(recovered):
-                quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
-                self.executions.expect(message, quotes)
+        for message in reversed(recovered):
+            quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
+            self.executions.expect(message, quotes)
+        if self.peer.journal.event_seq != self.peer.login.event_seq:
             await self.executions.follow(to_present=True)
-            self.executions.expect_nothing()
+        self.executions.expect_nothing()
         self.peer.spawn(self.executions.follow())
         self.peer.spawn(self._send())
         return [message for message in recovered if message.raw in self._unanswered]
@@ -69,7 +69,8 @@ class OrderEntry(Desk):
     async def handle(self, message: Message) -> None:
         """Translate a request and queue it for the exchange."""
         key, msg_type = message.get(11, ""), message[35]
-        while key in self._waiting or len(self._waiting) >= IN_FLIGHT_MAX:
+        most = IN_FLIGHT_MAX // (1 + len(message.raw) // 1024)  # every commit stores them all
+        while key in self._waiting or len(self._waiting) >= most:
             await self._next_answer()
         if msg_type in QUOTE_TYPES:
             quotes = QuoteRequest(message)

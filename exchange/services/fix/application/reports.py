@@ -63,6 +63,11 @@ _RESTATEMENT_REASONS = {
     api.CANCEL_REASON_SELF_TRADE_PREVENTION: _PARTIAL_DECLINE,
     api.CANCEL_REASON_REDUCE_ONLY_POSITION: _PARTIAL_DECLINE,
 }
+_CANCEL_CAUSES = {
+    reason: fields((58, name.removeprefix("CANCEL_REASON_")))
+    for name, reason in api.CancelReason.items()
+    if reason != api.CANCEL_REASON_REPLACED_TO_CUM_QTY
+} | {api.CANCEL_REASON_REQUESTED: ""}
 _NO_TERMS = api.OrderTerms()
 
 OrderState = ExecutionReport | api.Order
@@ -101,6 +106,8 @@ class Reporter:
     def __init__(self, peer: Peer) -> None:
         self._peer = peer
         self._send = peer.session.send
+        self._entry, self._time = 0, ""
+        self._known_scales: dict[str, tuple[PriceScale, int]] = {}
         self._terms = peer.journal.notes("terms")
         self._adjustments = peer.journal.notes("adjustments")
         self._corrections = peer.journal.notes("corrections")
@@ -145,6 +152,10 @@ class Reporter:
             self._send(
                 "8", f"17={fill_id(report)}\x01150=F\x01{self._order(report)}{self._fill(report)}"
             )
+        elif kind == "4" and (cause := _CANCEL_CAUSES.get(report.cancel_reason)) is not None:
+            if former := report.orig_cl_ord_id:
+                cause += f"41={former}\x01"
+            self._send("8", f"17={report.exec_id}\x01150=4\x01{cause}{self._order(report)}")
         elif kind in "GH":
             self._amend_trade(report, kind)
         else:
@@ -163,7 +174,7 @@ class Reporter:
         code: Field = (378, None)
         if reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
             kind = "5"
-        elif reason and reason != api.CANCEL_REASON_REQUESTED:
+        elif reason:
             text = api.CancelReason.Name(reason).removeprefix("CANCEL_REASON_")
         if kind == "8":
             code = (103, ORD_REJ_REASON.get(report.reject_reason, OTHER))
@@ -190,9 +201,10 @@ class Reporter:
 
     def _scales(self, symbol: str) -> tuple[PriceScale, int]:
         instrument = self._peer.ctx.directory.instrument_by_symbol(symbol)
-        return (
-            scales(instrument) if instrument else (PriceScale(), 0)
-        )  # a reject for an unknown symbol
+        if instrument is None:  # a reject for an unknown symbol
+            return PriceScale(), 0
+        self._known_scales[symbol] = scales(instrument)
+        return self._known_scales[symbol]
 
     def _fill(self, report: ExecutionReport) -> str:
         px, qty = self._scales(report.symbol)
@@ -209,8 +221,13 @@ class Reporter:
         return text if self._peer.is_fix44 else f"{text}880={report.trade_id}\x01"
 
     def _order(self, order: OrderState, terms: api.OrderTerms | None = None, freed: int = 0) -> str:
-        order_id, symbol, moment = order.order_id, order.symbol, order.transact_time
-        px, qty = self._scales(symbol)
+        order_id, symbol = order.order_id, order.symbol
+        entry = getattr(order, "log_index", 0)
+        if not entry or entry != self._entry:  # the events of a log entry share their time
+            moment = order.transact_time
+            self._entry, self._time = entry, timestamp(moment.seconds, moment.nanos)
+            self._known_scales.clear()
+        px, qty = self._known_scales.get(symbol) or self._scales(symbol)
         total, done, average = order.order_qty, order.cum_qty, order.avg_px
         status = ORD_STATUS[order.ord_status]
         if order_id in self._adjustments:
@@ -223,8 +240,8 @@ class Reporter:
             f"1={order.account or 'NONE'}\x0155={symbol or '[N/A]'}\x0154={side}\x01"
             f"38={decimal(total + freed, qty)}\x0140={_ORD_TYPE.get(order.ord_type, 'P')}\x01"
             f"59={time_in_force}\x01151={decimal(order.leaves_qty + freed, qty)}\x01"
-            f"14={decimal(done, qty)}\x016={price_text(average, px) or 0}\x01"
-            f"60={timestamp(moment.seconds, moment.nanos)}\x01"
+            f"14={decimal(done, qty)}\x016={price_text(average, px) if average else 0}\x01"
+            f"60={self._time}\x01"
         )
         if terms is None and order_id in self._terms:
             terms = api.OrderTerms.FromString(self._terms[order_id])

@@ -132,7 +132,9 @@ class Acceptor(Generic[User]):
                 await asyncio.get_running_loop().connect_accepted_socket(
                     lambda: connection, accepted, ssl=self._tls
                 )
-                logon = self._checked(await connection.first)
+                if not (first := await connection.first):
+                    return  # a health check
+                logon = self._checked(first)
                 user, journal = await self._admit(logon, connection)
             del self._pending[connection]
             identity = SessionId(logon[8], self._comp_id, logon[49])

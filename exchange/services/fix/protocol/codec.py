@@ -24,8 +24,9 @@ _START = re.compile(r"8=FIX[^\x01=]{1,8}\x019=([0-9]{1,20})\x01")
 _START_BYTES_MAX = 40
 _TRAILER = re.compile(r"\x0110=([^\x01]{0,8})\x01")
 _TAG = re.compile(r"\x01(-?[0-9]{1,9})=")
+_NOT_DELIMITERS = bytes(set(range(256)) - set(b"=\x01"))
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
-_ADLER_BYTES_MAX = 256  # up to here, the low half of Adler-32 is the plain byte sum
+_ADLER_BYTES_MAX = 512  # for this much ASCII, the low half of Adler-32 is the byte sum
 _SECRETS = frozenset({91, 96, 554, 925, 1402, 1404})
 _LENGTH_OF_DATA = {89: 93} | {
     tag: tag - 1 for tag in (91, 96, 213, *range(349, 366, 2), 446, 619, 622, 1402, 1404)
@@ -118,10 +119,12 @@ class Decoder:
 
 def parse(raw: str) -> Message:
     """The fields of one frame. Raises GarbledError."""
-    parts = _TAG.split(SOH + raw[:-1])
-    texts = parts[2::2]
-    is_short = len(texts) == raw.count(SOH) <= CACHED_FIELDS_MAX
-    tags = _plain_tags(tuple(parts[1::2])) if is_short else None
+    parts = raw[:-1].replace("=", SOH).split(SOH)
+    texts = parts[1::2]
+    delimiters = raw.encode("latin-1", "replace").translate(None, _NOT_DELIMITERS)
+    is_plain = len(texts) <= CACHED_FIELDS_MAX and delimiters == b"=\x01" * len(texts)
+    names = SOH.join(parts[::2])
+    tags = _plain_tags(names) if is_plain and len(names) <= 10 * CACHED_FIELDS_MAX else None
     if tags is None:
         tags, texts = _scan(SOH + raw)
     message = Message(zip(tags, texts))  # noqa: B905 - equal by construction, and strict is slow
@@ -130,8 +133,10 @@ def parse(raw: str) -> Message:
 
 
 @lru_cache(maxsize=1024)
-def _plain_tags(names: tuple[str, ...]) -> tuple[int, ...] | None:
-    tags = tuple(map(int, names))
+def _plain_tags(names: str) -> tuple[int, ...] | None:
+    if not all(_TAG.fullmatch(f"{SOH}{name}=") for name in names.split(SOH)):
+        return None
+    tags = tuple(map(int, names.split(SOH)))
     return tags if _LENGTH_OF_DATA.keys().isdisjoint(tags) else None
 
 
@@ -185,24 +190,23 @@ def to_wire(text: str) -> bytes:
     return text.encode("latin-1", "replace")
 
 
-_THREE_DIGITS = [f"{number:03}" for number in range(1000)]
+_THREE_DIGITS = [f"{number:03}" for number in range(256)]
 
 
 def _checksum(text: str) -> str:
     data = text.encode("latin-1", "replace")
-    total = zlib.adler32(data, 0) if len(data) <= _ADLER_BYTES_MAX else sum(data)
+    total = zlib.adler32(data, 0) if len(data) <= _ADLER_BYTES_MAX and text.isascii() else sum(data)
     return _THREE_DIGITS[total & 255]
 
 
-def timestamp(seconds: float, nanos: int | None = None) -> str:
+def timestamp(seconds: float, nanos: int = 0) -> str:
     """A UTCTimestamp with milliseconds."""
-    millis = int(seconds % 1 * 1000) if nanos is None else nanos // 1_000_000
-    return _format_second(int(seconds)) + _THREE_DIGITS[millis]
+    return _format_millis(int(seconds * 1000) + nanos // 1_000_000)
 
 
 @lru_cache(maxsize=64)
-def _format_second(seconds: int) -> str:
-    return time.strftime("%Y%m%d-%H:%M:%S.", time.gmtime(seconds))
+def _format_millis(millis: int) -> str:
+    return time.strftime(f"%Y%m%d-%H:%M:%S.{millis % 1000:03}", time.gmtime(millis // 1000))
 
 
 _TIMESTAMP = re.compile(r"(\d{4})(\d\d)(\d\d)-(\d\d):(\d\d):([0-5]\d|60)(?:\.(\d{1,12}))?")

@@ -39,7 +39,7 @@ class Connection(asyncio.Protocol):
     """One socket. Until `attach`, it reads only the first message.
 
     Attributes:
-        first: the first message, or why there is none.
+        first: the first message, or why there is none; empty if nothing was sent.
         writable: set while the counterparty keeps up. Bulk senders wait for it.
         logged_on: set once the Logons have been exchanged.
         closed: set once the socket is closed.
@@ -142,7 +142,7 @@ class Connection(asyncio.Protocol):
         self.closed.set()
         self.writable.set()
         if not self.first.done():
-            self.first.set_result("closed before Logon")
+            self.first.set_result("closed before Logon" if self._bytes_before_logon else "")
         if self._is_attached:
             self.session.close(f"connection lost: {exc}" if exc else "connection closed")
 

@@ -45,6 +45,7 @@ EARLY_BYTES_MAX = 1 << 20
 RESENDS_MAX = 8
 RESEND_CHUNK = 500
 
+_MILLISECOND = 0.001
 _REVERSE_ROUTE = ((115, 128), (116, 129), (128, 115), (129, 116), (144, 145), (145, 144))
 
 
@@ -84,6 +85,7 @@ class Session:
         self.on_output: Callable[[], None] = lambda: None
         self._clock = clock
         self._sent_at = self._received_at = self._asked_at = clock()
+        self._sending_time = timestamp(self._sent_at)
         self._deadline = clock() + LOGON_TIMEOUT_S
         self._logon_sent = self._test_sent = False
         self._output: list[str] = []
@@ -398,12 +400,14 @@ class Session:
 
     def _emit(self, msg_type: str, body: str) -> str:
         version, local, remote = self.identity
-        now = self._sent_at = self._clock()
+        now = self._clock()
+        if not 0 <= now - self._sent_at < _MILLISECOND:
+            self._sent_at, self._sending_time = now, timestamp(now)
         seq = self.journal.next_out
         self.journal.next_out = seq + 1
         text = frame(
             version,
-            f"35={msg_type}\x0134={seq}\x0149={local}\x0152={timestamp(now)}\x01"
+            f"35={msg_type}\x0134={seq}\x0149={local}\x0152={self._sending_time}\x01"
             f"56={remote}\x01{body}",
         )
         if not self._output:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import json
+import sqlite3
 import ssl
 import sys
 import time
+from contextlib import closing
 
 import pytest
 
 from cli.local.ports import free_port
 from cli.security import pki
-from exchange.client import PermissionDeniedError
+from exchange.client import PermissionDeniedError, new_order
 from exchange.client.fix_calls import FixAdmin
 from exchange.services.fix.application import order_entry
 from exchange.services.fix.protocol import acceptor
@@ -121,6 +123,33 @@ async def test_an_order_waits_out_an_outage_unless_it_is_stale(v, monkeypatch, s
     await v.restart_node()
     await fix.expect(f"11=b|{outcome}")
     assert len(await v.client("alice").list_orders()) == (2 if stale_s else 1)
+
+
+@pytest.mark.slow
+async def test_the_id_of_a_long_finished_order_is_still_a_duplicate(v):
+    fix = await trader(v)
+    await fix.ask(ORDER + "a|59=3", "150=0")
+    await fix.expect("150=4")
+    async with v.client("bob").order_session() as session:
+        done = 0
+        while done < 40_000:  # more than the engine keeps
+            results = await session.send(new_order("XYZ", "buy", 1) for _ in range(1000))
+            done += sum(not result.HasField("fault") for result in results)
+    await fix.ask(ORDER + "a|59=3", "150=8|103=6|39=4")
+    await fix.ask(ORDER + "a", "150=8|103=6")
+    await fix.expect_nothing_more()
+
+
+async def test_a_position_that_the_exchange_does_not_have_is_announced(v):
+    fix = await trader(v)
+    await v.stop("fix")
+    path = v.path / "services/fix/store.sqlite"
+    with closing(sqlite3.connect(path)) as db, db:
+        db.execute("UPDATE fix_sessions SET event_seq = 1000000")
+    await v.restart("fix")
+    await fix.logon()
+    await fix.expect("35=B|148=Reports may be missing")
+    await fix.ask(ORDER + "a", "150=0")
 
 
 async def test_idle_connections_cannot_keep_a_member_out(v, monkeypatch):
