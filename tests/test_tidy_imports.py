@@ -41,7 +41,13 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "exchange.sequencer",
     ),
     "exchange.api": (),
-    "exchange.venue": (*CORE, "exchange.client", "exchange.gateway", "exchange.schedule"),
+    "exchange.venue": (
+        *CORE,
+        "exchange.client",
+        "exchange.feeds",
+        "exchange.gateway",
+        "exchange.schedule",
+    ),
     "exchange.client": ("exchange.api", "exchange.model"),
     "exchange.sim": (*CORE, "exchange.scenario"),
     "exchange.services": (  # never the node, storage or replication
