@@ -52,7 +52,7 @@ groups:
           summary: A service is more than 100,000 events behind
           runbook: docs/monitoring.md#lockstepservicelag
       - alert: LockstepCapacity
-        expr: exchange_alarm{alarm=~"capacity.*|memory|disk|retention"} == 1
+        expr: exchange_alarm{alarm=~"tables|memory|disk|retention"} == 1
         for: 0s
         labels: {severity: critical}
         annotations:

@@ -11,6 +11,7 @@ import pytest
 
 from exchange.config.node_config import (
     AuthConfig,
+    ClockConfig,
     EncryptionConfig,
     LimitsConfig,
     NodeConfig,
@@ -58,6 +59,9 @@ caller_calls = 800
 connection_calls = 60
 stranger_rate = 0
 member_rate = 70
+memory_bytes = 1024
+[clock]
+source = "ptp"
 [snapshots]
 every_commands = 5
 keep = 2
@@ -90,7 +94,10 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         metrics_listen="127.0.0.1:9100",
         auth=AuthConfig("token", "/etc/lockstep/tokens.toml", "/etc/secrets.key"),
         tls=TlsConfig(*(str(tmp_path / name) for name in ("c.pem", "k.pem", "ca.pem", "crl.pem"))),
-        limits=LimitsConfig(100, 200_000, 300, 400_000, 500_000, 60, 7, 0, 9000, 800, 60, 0, 70),
+        limits=LimitsConfig(
+            100, 200_000, 300, 400_000, 500_000, 60, 7, 0, 9000, 800, 60, 0, 70, 1024
+        ),
+        clock=ClockConfig("ptp"),
         snapshots=SnapshotConfig(5, 2),
         retention=RetentionConfig(30, 6_000_000),
         encryption=EncryptionConfig(str(tmp_path / "master.key")),
