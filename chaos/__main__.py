@@ -37,7 +37,7 @@ from chaos.faults.catalog import (
 )
 from chaos.faults.fault import NAMESPACES, SHIM, Fault
 from chaos.rig import namespaces, shim
-from chaos.runs import behind, cluster_run, dr_move, kill9, report
+from chaos.runs import behind, cluster_run, dr_move, kill9, report, soak
 from chaos.runs.scenarios import SCENARIOS
 
 S = TypeVar("S", cluster_run.ClusterSummary, kill9.Summary, dr_move.DrSummary, behind.BehindSummary)
@@ -62,6 +62,8 @@ def main(arguments: list[str] | None = None) -> int:
         return _drawn(options, options.only or [name for name in FAULTS if name not in NAMESPACED])
     if options.kind == "netns":
         return _netns(options)
+    if options.kind == "soak":
+        return _cluster("soak", soak.rounds(options.minutes, _tell), options.seed, options.output)
     if options.kind == "behind":
         return _behind(options.commands, options.day, options.output)
     if options.kind == "scenarios":
@@ -222,6 +224,8 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     single.add_argument("--kills", type=_count, default=SINGLE_KILLS, help="how often (50)")
     kinds.add_parser("cluster", parents=[common, drawn], help="a cluster, faults drawn")
     kinds.add_parser("netns", parents=[common, drawn], help="a cluster in namespaces, root")
+    long = kinds.add_parser("soak", parents=[common], help="day ends and failovers, for long")
+    long.add_argument("--minutes", type=_count, default=30, help="how long (30)")
     far = kinds.add_parser("behind", parents=[common], help="a standby far behind")
     far.add_argument("--commands", type=_count, default=behind.COMMANDS, help="how far (10000000)")
     far.add_argument("--day", type=_count, default=behind.DAY_COMMANDS, help="commands of a day")

@@ -23,12 +23,20 @@ from chaos.checks.history import Key, Sent
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE, Engine
 from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus, command_records, decode_command, decode_entry_head
+from exchange.model.codec import (
+    BatchStatus,
+    EventRecord,
+    command_records,
+    decode_command,
+    decode_entry_head,
+)
 from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
 from exchange.model.enums import ExecType, Side
-from exchange.model.event import CancelRejected, MemberChanged, Rejected, Repeated
+from exchange.model.event import CancelRejected, MemberChanged, OrderState, Rejected, Repeated
 from exchange.model.layout import CodecError
+from exchange.model.order_marks import marked_orders
 from exchange.model.reject import RejectReason
+from exchange.model.retirement import RetiredRetry
 
 VIOLATIONS_MAX = 50
 """Kept; one lost entry makes thousands of the same kind."""
@@ -64,6 +72,7 @@ class Checker:
         self._answers: dict[Key, list[Effect]] = {}
         self._executions: dict[str, list[Fact]] = {}
         self._members: dict[int, str] = {}
+        self._orders: dict[int, OrderState] = {}
         self._epoch = 0
         self._ts_ns = 0
         self._next_seq = 1
@@ -174,6 +183,7 @@ class Checker:
         for record in batch.events:
             for text in self._fold.on_event(record.event):
                 self.found("I9", f"seq {record.seq}: {text}")
+            self._orders.update((one.order_id, one) for one in marked_orders(record.event))
             if isinstance(record.event, MemberChanged):
                 self._members[record.event.member.member_id] = record.event.member.name
         self._note_executions(batch)
@@ -197,7 +207,7 @@ class Checker:
             if not isinstance(command, NewOrder | CancelOrder | ReplaceOrder | MassCancel):
                 continue
             key = Key(self._members.get(command.member_id, ""), command.cl_ord_id)
-            records = batch.by_command.get(position, [])
+            records = list(map(self._as_answered, batch.by_command.get(position, [])))
             facts = tuple(
                 fact
                 for record in records
@@ -217,6 +227,15 @@ class Checker:
                     )
             elif isinstance(records[0].event, Repeated):
                 self._check_repeat(key, effect)
+
+    def _as_answered(self, record: EventRecord) -> EventRecord:
+        """The answer to a retry about a retired order must show the order as it ended."""
+        event = record.event
+        if not isinstance(event, RetiredRetry):
+            return record
+        order = self._orders[event.order.order_id]
+        ids = event.cl_ord_id, event.orig_cl_ord_id
+        return record._replace(event=Repeated(event.outcome, event.reason, order, *ids))
 
     def _check_repeat(self, key: Key, repeat: Effect) -> None:
         first = self._effects.get(key)

@@ -32,11 +32,8 @@ async def set_up(cluster: Cluster) -> None:
         await open_market(operator, (*MEMBERS, PROBE), SYMBOLS[:1])
 
 
-async def trade_a_day(cluster: Cluster, done: int, commands: int, quiet_s: float = 0) -> None:
-    """Let the primary take so many commands, after `done` others; then the day ends, one begins.
-
-    `quiet_s`: so long nothing comes before it ends.
-    """
+async def trade_in_bulk(cluster: Cluster, done: int, commands: int) -> None:
+    """Let the primary take so many commands, after `done` others."""
 
     async def trade(client: AsyncClient, member: str) -> None:
         first, share = done // MESSAGE, commands // len(MEMBERS) // MESSAGE
@@ -54,6 +51,11 @@ async def trade_a_day(cluster: Cluster, done: int, commands: int, quiet_s: float
             group.create_task(
                 trade(cluster.access.member(cluster.endpoints, member, CLIENT_S), member)
             )
+
+
+async def trade_a_day(cluster: Cluster, done: int, commands: int, quiet_s: float = 0) -> None:
+    """As `trade_in_bulk`; after `quiet_s` without commands the day ends and the next begins."""
+    await trade_in_bulk(cluster, done, commands)
     await asyncio.sleep(quiet_s)
     async with cluster.operator(CLIENT_S) as operator:
         await operator.close_session(request_id=f"close-{done}")

@@ -30,6 +30,7 @@ from tests.bench.flow_bench import bench_flow
 from tests.bench.import_bench import bench_import
 from tests.bench.latency_bench import bench_latency
 from tests.bench.links_bench import bench_links
+from tests.bench.longevity_bench import bench_day_end, bench_memory
 from tests.bench.machine import machine
 from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
@@ -55,6 +56,8 @@ SECTIONS: dict[str, Bench] = {
     "core": lambda report, _, quick: bench_core(report, quick=quick),
     "risk": lambda report, _, quick: bench_risk(report, quick=quick),
     "call": lambda report, _, quick: bench_calls(report, quick=quick),
+    "memory": bench_memory,
+    "day-end": bench_day_end,
     "recovery": lambda report, where, quick: bench_recovery(report, where, quick=quick),
     "snapshot": lambda report, where, quick: bench_snapshot(report, where, quick=quick),
     "feed": lambda report, where, quick: bench_feed(report, where, quick=quick),

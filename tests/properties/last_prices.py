@@ -21,6 +21,8 @@ class LastPrices:
     def __init__(self) -> None:
         self._last: dict[int, int] = {}
         self._last_qty: dict[int, int] = {}
+        # Instruments whose last price depends on which trades outlived their day.
+        self.unknown: set[int] = set()
         self._indexed: set[int] = set()
         self._reference: dict[int, int] = {}
         self._traded: set[int] = set()
@@ -65,6 +67,10 @@ class LastPrices:
     def _revise(self, event: re.TradeBusted | re.TradeCorrected) -> None:
         number = event.instrument_id
         prints = self._prints[number]
+        if event.trade_id not in prints:  # of an earlier day
+            if not prints or number in self._indexed:
+                self.unknown.add(number)
+            return
         former = prints[event.trade_id]
         if isinstance(event, re.TradeBusted):
             del prints[event.trade_id]
@@ -78,5 +84,6 @@ class LastPrices:
         prints = self._prints[number]
         self._last[number], self._last_qty[number] = next(reversed(prints.values()), (0, 0))
         self._indexed.discard(number)
+        self.unknown.discard(number)
         if not prints:
             self._traded.discard(number)

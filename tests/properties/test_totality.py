@@ -16,6 +16,7 @@ from exchange.model.codec import (
     encode_entry,
 )
 from exchange.model.command import Command
+from exchange.model.retirement import RecallOrder, RecallTrade
 from tests.properties.market_judge import Judge
 from tests.recorder import Recorder
 from tests.strategies import SMALL_WORLD, commands, wild_commands
@@ -54,7 +55,10 @@ def test_any_command_that_has_bytes_is_answered(several: list[Command], ts_ns: i
     venue.ts_ns = ts_ns
     records = venue.records(*several, session_id=1)
 
-    assert {record.command_no for record in records} == set(range(len(several)))
+    answered = {
+        no for no, one in enumerate(several) if not isinstance(one, RecallOrder | RecallTrade)
+    }
+    assert {record.command_no for record in records} == answered
     other = build_engine("reference")
     other.restore(venue.engine.snapshot())
     assert other.digest() == venue.engine.digest()

@@ -23,7 +23,7 @@ from exchange.model.enums import OrdType, Phase
 from exchange.model.records import COMMANDS
 from tests.in_ci import often
 from tests.properties.whole_judge import WholeJudge
-from tests.properties.whole_trader import SECOND, WholeTrader
+from tests.properties.whole_trader import NOT_DRAWN, SECOND, WholeTrader
 from tests.recorder import ABC, buy, sell
 
 RUNS = 4
@@ -175,5 +175,5 @@ def test_every_kind_of_command_is_drawn() -> None:
     judge.desk.send(buy(3, "there-is-one", 10, 950))
     drawn = {type(command) for _ in range(6_000) for command in trader.entry()}
 
-    assert drawn == {layout.record for layout in COMMANDS.values()}
-    assert set(COMMANDS) >= {kind for kind in CommandKind if kind < CommandKind.ACTIVATE_RULES}
+    assert drawn == {layout.record for kind, layout in COMMANDS.items() if kind not in NOT_DRAWN}
+    assert set(COMMANDS) == set(CommandKind)

@@ -146,7 +146,6 @@ class WholeJudge:
             case ae.Uncrossed() | e.PhaseChanged():
                 self._plain.clear()  # what an uncross leaves may be put back into its queue
             case e.TradingDayChanged():
-                self.audit.trades.clear()
                 self._plain.clear()
             case re.AccountLimitsChanged(limits=limits):
                 self._limits_changed.add(limits.account_id)
@@ -180,7 +179,7 @@ class WholeJudge:
             best = (*(bids or [(0, 0)])[0][:2], *(asks or [(0, 0)])[0][:2])
             assert self.folds.bbo.get(number, (0, 0, 0, 0)) == best
             assert self.folds.phases.get(number, Phase.CLOSED) == view.phase
-            assert self.prices.last(number) == view.last_price
+            assert self.prices.last(number) == view.last_price or number in self.prices.unknown
             if view.phase == Phase.CONTINUOUS and bids and asks:
                 assert bids[0][0] < asks[0][0]
         orders = engine.orders(0, 0, 0, 100_000, live=False)

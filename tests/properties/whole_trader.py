@@ -50,6 +50,9 @@ FUTURE = msgspec.structs.replace(ABC, symbol="FUT", asset_class=AssetClass.FUTUR
 WHOLE_WORLD = (*SMALL_WORLD, FUTURE)
 """The small world and a future in another currency: instruments 1 to 3."""
 
+NOT_DRAWN = frozenset({K.SET_ID_WINDOW, K.RECALL_TRADE, K.RECALL_ORDER})
+"""The judge needs every order of the day in the engine; `tests/fuzz` draws these."""
+
 _OF_MEMBERS = frozenset(
     {
         K.NEW_ORDER,
@@ -149,7 +152,7 @@ class WholeTrader:
             return self._auction()
         if draw < 0.93:
             return self._in_order()
-        kind = self.chance.choice([kind for kind in K if kind not in _OF_MEMBERS])
+        kind = self.chance.choice([kind for kind in K if kind not in _OF_MEMBERS | NOT_DRAWN])
         row = _OPERATORS.get(kind)
         return [row(self) if row else self._any(kind)]
 
