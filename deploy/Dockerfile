@@ -1,0 +1,18 @@
+# Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.2.0 .
+FROM python:3.11-bookworm AS build
+COPY . /src
+RUN python -m venv /opt/lockstep \
+ && /opt/lockstep/bin/pip install --no-cache-dir -c /src/requirements.lock '/src[all]' \
+ && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core'
+
+FROM python:3.11-slim-bookworm
+# curl runs the health probes, which need a client certificate.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends curl \
+ && rm -r /var/lib/apt/lists \
+ && useradd --uid 10001 lockstep \
+ && install -d -o lockstep /lockstep/data
+COPY --from=build /opt/lockstep /opt/lockstep
+ENV PATH=/opt/lockstep/bin:$PATH LOCKSTEP_LOG_FORMAT=json
+USER 10001
+CMD ["exchange", "--help"]

@@ -1,0 +1,159 @@
+{{/* A value as inline TOML. Helm's toToml would write whole numbers as floats. */}}
+{{- define "lockstep.toml" -}}
+{{- $items := list }}
+{{- if kindIs "map" . }}
+  {{- range $key, $value := . }}
+    {{- $items = append $items (printf "%q = %s" $key (include "lockstep.toml" $value)) }}
+  {{- end }}
+  {{- printf "{%s}" (join ", " $items) }}
+{{- else if kindIs "slice" . }}
+  {{- range . }}{{ $items = append $items (include "lockstep.toml" .) }}{{ end }}
+  {{- printf "[%s]" (join ", " $items) }}
+{{- else }}
+  {{- toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* ConfigMap, Service, NetworkPolicy and workload of one node or group of services. */}}
+{{- define "lockstep.process" }}
+{{- $values := .root.Values }}
+{{- $name := printf "%s-%s" .root.Release.Name .name }}
+{{- $release := dict "app.kubernetes.io/name" "lockstep" "app.kubernetes.io/instance" .root.Release.Name }}
+{{- $labels := merge (dict "app.kubernetes.io/component" .name) $release }}
+{{- $nodes := merge (dict "lockstep.exchange/tier" "node") $release }}
+{{- $probe := list "curl" "--fail" "--silent" "--max-time" "4" "--noproxy" "*" "--resolve" (printf "%s:9100:127.0.0.1" $name) "--cacert" .config.tls.client_ca_file "--cert" .config.tls.certificate_file "--key" .config.tls.key_file }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: {{ $name }}}
+data:
+  config.toml: |
+    {{- range $key, $value := .config }}
+    {{ $key }} = {{ include "lockstep.toml" $value }}
+    {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
+spec:
+  selector: {{ toJson $labels }}
+  {{- if .spec.kind }}
+  # Nodes must reach each other to become ready.
+  publishNotReadyAddresses: true
+  {{- end }}
+  ports:
+    - {name: metrics, port: 9100}
+    {{- if .spec.kind }}
+    - {name: peer, port: 7101}
+    {{- end }}
+    {{- range $key, $port := .ports }}
+    - {name: {{ $key }}, port: {{ $port }}}
+    {{- end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: {{ $name }}}
+spec:
+  podSelector: {matchLabels: {{ toJson $labels }}}
+  policyTypes: [Ingress]
+  ingress:
+    - from: {{ append $values.networkPolicy.clients (dict "podSelector" (dict "matchLabels" $release)) | toJson }}
+      ports:
+        {{- range .ports }}
+        - {port: {{ . }}}
+        {{- end }}
+    {{- with $values.networkPolicy.monitoring }}
+    - {from: {{ toJson . }}, ports: [{port: 9100}]}
+    {{- end }}
+    {{- if .spec.kind }}
+    - {from: [{podSelector: {matchLabels: {{ toJson $nodes }}}}], ports: [{port: 7101}]}
+    {{- end }}
+---
+apiVersion: apps/v1
+kind: {{ if .spec.storage }}StatefulSet{{ else }}Deployment{{ end }}
+metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
+spec:
+  selector: {matchLabels: {{ toJson $labels }}}
+  {{- if .spec.kind }}
+  # A Helm upgrade must not restart all nodes at once.
+  updateStrategy: {type: OnDelete}
+  {{- end }}
+  {{- if .spec.storage }}
+  serviceName: {{ $name }}
+  replicas: 1
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .spec.storage }}}}
+        {{- with $values.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  {{- end }}
+  template:
+    metadata:
+      labels: {{ merge (dict "lockstep.exchange/tier" (empty .spec.kind | ternary "service" "node")) $labels | toJson }}
+      annotations: {checksum/config: {{ toJson .config | sha256sum | quote }}}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      nodeSelector: {{ .spec.nodeSelector | default dict | toJson }}
+      tolerations: {{ .spec.tolerations | default list | toJson }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          {{- if .spec.kind }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: {{ $values.topologyKey }}, labelSelector: {matchLabels: {{ toJson $nodes }}}}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {topologyKey: {{ $values.topologyKey }}, labelSelector: {matchLabels: {{ toJson $labels }}}}
+          {{- end }}
+      containers:
+        - name: lockstep
+          image: {{ quote $values.image }}
+          command: {{ concat .command (list "--config" "/lockstep/config/config.toml") | toJson }}
+          env: [{name: LOCKSTEP_LOG_FORMAT, value: json}]
+          {{- with $values.envSecret }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
+          ports: [{name: metrics, containerPort: 9100}]
+          # No CPU limit: throttling would look like a failed node.
+          resources:
+            requests: {cpu: {{ quote .spec.cpu }}, memory: {{ .spec.memory }}}
+            limits: {memory: {{ .spec.memory }}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          # Recovery may take 30 minutes, and installing a peer's snapshot 10.
+          startupProbe: {tcpSocket: {port: metrics}, periodSeconds: 5, failureThreshold: 360}
+          livenessProbe:
+            exec: {command: {{ append $probe (printf "https://%s:9100/metrics" $name) | toJson }}}
+            timeoutSeconds: 5
+            periodSeconds: 30
+            failureThreshold: {{ if .spec.kind }}20{{ else }}4{{ end }}
+          readinessProbe:
+            exec: {command: {{ append $probe (printf "https://%s:9100/healthz" $name) | toJson }}}
+            timeoutSeconds: 5
+            periodSeconds: 5
+          volumeMounts:
+            - {name: config, mountPath: /lockstep/config}
+            - {name: keys, mountPath: /lockstep/keys}
+            - {name: data, mountPath: /lockstep/data}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
+        - {name: keys, secret: {secretName: {{ .root.Release.Name }}-{{ .secret }}, defaultMode: 0440}}
+        - {name: tmp, emptyDir: {}}
+        {{- if not .spec.storage }}
+        - {name: data, emptyDir: {}}
+        {{- end }}
+{{- end }}

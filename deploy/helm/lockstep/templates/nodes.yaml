@@ -1,0 +1,31 @@
+{{- $members := list }}
+{{- range $name, $node := .Values.nodes }}
+  {{- $host := printf "%s-%s" $.Release.Name $name }}
+  {{- $members = append $members (dict "name" $name "kind" $node.kind "api" (print $host ":7001") "peer" (print $host ":7101")) }}
+{{- end }}
+{{- range $name, $node := .Values.nodes }}
+  {{- $cert := printf "/lockstep/keys/%s.pem" $name }}
+  {{- $key := printf "/lockstep/keys/%s.key" $name }}
+  {{- $config := dict
+    "node_name" $name
+    "cluster_id" (printf "%s-%s" $.Release.Namespace $.Release.Name)
+    "data_dir" "/lockstep/data/node"
+    "listen" "0.0.0.0:7001"
+    "metrics_listen" "0.0.0.0:9100"
+    "tls" (dict "certificate_file" $cert "key_file" $key "client_ca_file" "/lockstep/keys/ca.pem" "client_crl_file" "/lockstep/keys/crl.pem")
+    "cluster" (dict "kind" $node.kind "peer_listen" "0.0.0.0:7101" "nodes" $members
+      "tls" (dict "cert" $cert "key" $key "ca" "/lockstep/keys/ca.pem" "crl" "/lockstep/keys/crl.pem")) }}
+  {{- with $.Values.s3.url }}
+    {{- $_ := set $config "retention" (dict "archive_url" (print . "/archive") "archive_endpoint" $.Values.s3.endpoint) }}
+  {{- end }}
+  {{- include "lockstep.process" (dict "root" $ "name" $name "spec" $node "secret" $name "ports" (dict "grpc" 7001)
+    "command" (list "exchange" "serve") "config" (mergeOverwrite $config (deepCopy $.Values.nodeConfig))) }}
+{{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: {{ .Release.Name }}-nodes}
+spec:
+  minAvailable: {{ sub (len .Values.nodes) 1 }}
+  selector:
+    matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}, lockstep.exchange/tier: node}

@@ -1,0 +1,46 @@
+image: lockstep:0.2.0
+# Empty selects the cluster's default.
+storageClass: ""
+# No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
+topologyKey: kubernetes.io/hostname
+
+# Each node is a StatefulSet and Service named RELEASE-NAME, with its keys in a Secret of that name.
+# Every entry here and under `services` also takes nodeSelector and tolerations.
+nodes:
+  n1: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
+  n2: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
+  arbiter: {kind: arbiter, storage: 1Gi, cpu: 200m, memory: 512Mi}
+  dr: {kind: dr, storage: 100Gi, cpu: 2, memory: 4Gi}
+
+# Groups of services, one process each. With `storage` a group is a StatefulSet; without, it is an
+# autoscaled Deployment. Their keys are in the Secret RELEASE-services.
+services:
+  web: {run: [web], cpu: 1, memory: 1Gi, minReplicas: 2, maxReplicas: 10}
+  marketdata: {run: [marketdata], cpu: 1, memory: 1Gi, minReplicas: 2, maxReplicas: 10}
+  fix: {run: [fix], cpu: 1, memory: 1Gi, storage: 20Gi}
+  backoffice: {run: [history, identity], cpu: 1, memory: 4Gi, storage: 200Gi}
+  # Runs only if kafka.brokers is set.
+  kafka: {run: [kafka], cpu: 500m, memory: 1Gi, storage: 1Gi}
+
+postgresql:
+  # Such as postgresql://lockstep@db/lockstep. Empty keeps SQLite on each group's volume.
+  url: ""
+  services: [fix, identity]
+kafka:
+  brokers: ""
+s3:
+  # Such as s3://bucket/venue, for history and the log archive. Empty keeps them on the volumes.
+  url: ""
+  endpoint: ""
+# A Secret of environment variables such as PGPASSWORD and AWS_SECRET_ACCESS_KEY.
+envSecret: ""
+
+# Merged over the generated node.toml and services.toml; see docs/configuration.md.
+nodeConfig:
+  retention: {days: 30}
+servicesConfig: {}
+
+# NetworkPolicy peers that may connect. The default is this namespace.
+networkPolicy:
+  clients: [{podSelector: {}}]
+  monitoring: [{podSelector: {}}]

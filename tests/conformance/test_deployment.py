@@ -1,0 +1,230 @@
+"""`deploy/`, judged by Helm, Kubernetes, Compose, systemd and Prometheus."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+import yaml
+
+from exchange.config import load_config
+from exchange.services.runtime.definition import choose_services
+from exchange.services.runtime.settings import make_plan
+from tests.conformance.hosts import eventually, hosts
+from tests.conformance.judges import program
+from tests.tidy_source import ROOT
+
+pytestmark = [pytest.mark.conformance, pytest.mark.timeout(400)]
+DEPLOY = ROOT / "deploy"
+OUTSIDE = "postgresql.url=postgresql://u@db/x,kafka.brokers=broker:9092,s3.url=s3://bucket/x"
+ALERTS = {  # a series, a value that is fine, and one that fires
+    "NoLeader": ("exchange_takes_commands", 1, 0),
+    "ProcessDown": ('up{job="lockstep"}', 1, 0),
+    "SingleCopy": ("exchange_in_sync_copies", 2, 1),
+    "ReplicationLag": ("exchange_follower_lag_seconds", 0.1, 0.11),
+    "DigestMismatch": ('exchange_alarm{alarm="STATE_DIFFERS_n2"}', 0, 1),
+    "FeedGap": ('lockstep_service_alarm{alarm="gap"}', 0, 1),
+    "ServiceLag": ("lockstep_service_lag_events", 100, 200_000),
+    "Capacity": ('exchange_alarm{alarm="disk"}', 0, 1),
+    "CertificateExpiry": ('exchange_alarm{alarm="api-certificate"}', 0, 1),
+    "ClockError": ('exchange_alarm{alarm="clock-critical"}', 0, 1),
+    "Unhealthy": ("exchange_alarms", 0, 2),
+}
+
+
+def render(*flags):
+    command = [program("helm"), "template", "lockstep", DEPLOY / "helm/lockstep", *flags]
+    return subprocess.check_output(command, text=True)
+
+
+def objects(text, *kinds):
+    return {o["metadata"]["name"]: o for o in yaml.safe_load_all(text) if o and o["kind"] in kinds}
+
+
+@pytest.fixture
+def keys(tmp_path, monkeypatch):
+    """Run the manual's commands that make the keys."""
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "exctl.toml"))
+    script = re.search(r"```sh\n([^`]+)", (ROOT / "docs/deployment.md").read_text())[1]
+    subprocess.check_call(["bash", "-ec", script], cwd=tmp_path)
+    return tmp_path / "venue"
+
+
+def test_outside_servers_reach_the_configurations(tmp_path):
+    maps = objects(render("--set", OUTSIDE), "ConfigMap")
+
+    def settings(group):
+        table = tomllib.loads(maps[f"lockstep-{group}"]["data"]["config.toml"])
+        return make_plan({}, table, tmp_path).settings
+
+    (tmp_path / "node.toml").write_text(maps["lockstep-n1"]["data"]["config.toml"])
+    assert load_config(tmp_path / "node.toml").retention.archive_url == "s3://bucket/x/archive"
+    assert settings("fix").fix.database == "postgresql://u@db/x"
+    assert settings("kafka").kafka.brokers == "broker:9092"
+    assert settings("backoffice").history.store == "s3://bucket/x/history"
+
+
+def test_a_real_api_server_accepts_the_chart(tmp_path):
+    text, key = render("--set", OUTSIDE + ",envSecret=env,storageClass=fast"), "accounts.key"
+    (tmp_path / "good.yaml").write_text(text)
+    (tmp_path / "bad.yaml").write_text(text.replace("readinessProbe", "readynessProbe"))
+    (tmp_path / "tokens").write_text("test,admin,1,system:masters\n")
+    with hosts(tmp_path, "api") as net:
+        net.run("api", program("openssl"), "genrsa", "-out", key)
+        net.start("api", program("etcd"))
+        net.start(
+            "api",
+            program("kube-apiserver"),
+            "--etcd-servers=http://127.0.0.1:2379",
+            "--bind-address=127.0.0.1",
+            f"--advertise-address={net.network.addresses['api']}",
+            "--cert-dir=certs",
+            "--token-auth-file=tokens",
+            "--service-account-issuer=https://localhost",
+            f"--service-account-key-file={key}",
+            f"--service-account-signing-key-file={key}",
+        )
+        access = ("--server=https://127.0.0.1:6443", "--token=test", "--insecure-skip-tls-verify")
+        kubectl = ("api", program("kubectl"), *access, "--cache-dir=cache")
+        label = ("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
+        eventually(lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok")
+        eventually(lambda: not net.run(*kubectl, *label, check=False).returncode)
+        apply = (*kubectl, "apply", "--dry-run=server", "--warnings-as-errors", "-f")
+
+        assert net.run(*apply, "good.yaml").stdout.count("created") == text.count("\nkind: ")
+        assert "readynessProbe" in net.run(*apply, "bad.yaml", check=False).stderr
+
+
+def lay_out_pods(folder, keys):
+    """Each workload's container, with its volumes as folders."""
+    text, containers = render(), {}
+    for name, workload in objects(text, "StatefulSet", "Deployment").items():
+        pod, home = workload["spec"]["template"]["spec"], f"{folder / name}/"
+        secret = next(v["secret"]["secretName"] for v in pod["volumes"] if "secret" in v)
+        shutil.copytree(keys / secret.removeprefix("lockstep-"), Path(home, "keys"))
+        for volume in ("config", "data"):
+            Path(home, volume).mkdir()
+        config = objects(text, "ConfigMap")[name]["data"]["config.toml"]
+        Path(home, "config/config.toml").write_text(config.replace("/lockstep/", home))
+        containers[name] = json.loads(json.dumps(pod["containers"][0]).replace("/lockstep/", home))
+    return containers
+
+
+def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, keys):
+    pods = lay_out_pods(tmp_path, keys)
+    assert set(choose_services(())[0]) - {w for p in pods.values() for w in p["command"]} <= {
+        "itch"
+    }
+    shutil.copytree(DEPLOY / "monitoring", keys, dirs_exist_ok=True)
+    with hosts(tmp_path, "desk", *pods) as net:
+
+        def start(name):
+            variables = [f"{v['name']}={v['value']}" for v in pods[name]["env"]]
+            return net.start(name, "env", *variables, *pods[name]["command"])
+
+        def passes(name, probe="readinessProbe"):
+            return not net.run(name, *pods[name][probe]["exec"]["command"], check=False).returncode
+
+        def exctl(words):
+            return json.loads(net.run("desk", "exctl", "-o", "json", *words.split()).stdout)
+
+        def curl(*words):
+            command = ("curl", "-s", "--noproxy", "*", "--cacert", keys / "pki/ca.pem", *words)
+            return net.run("desk", *command, check=False).stdout
+
+        def query(text):
+            answer = curl("127.0.0.1:9090/api/v1/query", "--data-urlencode", f"query={text}")
+            return json.loads(answer)["data"]["result"]
+
+        def order(side):
+            body = {"symbol": "ABC", "side": side, "orderType": "limit", "quantity": 1, "price": 5}
+            bearer = "Authorization: Bearer {key}:{secret}".format(**api_keys[side])
+            url = "https://lockstep-web:8443/api/v1/orders"
+            return json.loads(curl(url, "-H", bearer, "--json", json.dumps(body)))
+
+        processes = {name: start(name) for name in pods}
+        exctl("pki issue venue/pki node prometheus")
+        exctl("pki issue venue/pki member buy")
+        flags = ("--config.file=venue/prometheus.yaml", "--web.listen-address=127.0.0.1:9090")
+        net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")
+        eventually(lambda: all(map(passes, pods)))
+        assert all(passes(name, "livenessProbe") for name in pods)
+        for words in (
+            "instrument add ABC --tick-size 1",
+            "session open",
+            "member add buy",
+            "member add sell",
+        ):
+            exctl(words)
+        api_keys = {side: exctl(f"apikey create --member {side}") for side in ("buy", "sell")}
+        assert order("buy")["remainingQuantity"] == "1"
+
+        metrics = "https://lockstep-n1:9100/metrics"
+        assert curl(metrics) == ""
+        assert "may not" in curl(
+            metrics, "--cert", "venue/pki/buy.pem", "--key", "venue/pki/buy.key"
+        )
+        eventually(lambda: len(query("up == 1")) == len(pods))
+        leader = eventually(lambda: query("exchange_takes_commands == 1"))[0]["metric"]["instance"]
+        leader = leader.removesuffix(":9100")
+        processes[leader].kill()
+        eventually(lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'))
+        for panel in json.loads((keys / "dashboard.json").read_text())["panels"]:
+            found = query(panel["targets"][0]["expr"].replace("$job", "lockstep"))
+            assert found or panel["title"] == "Rejections", panel["title"]
+
+        net.change_address(leader)
+        start(leader)
+        eventually(lambda: passes(leader))
+        exctl("cluster wait --for 60s")
+        exctl(f"cluster transfer {leader.removeprefix('lockstep-')} --reason back")
+        assert order("sell").get("filledQuantity") == "1"
+        candles = ("exctl", "-o", "json", "candles", "ABC", "--interval", "1m")
+        eventually(lambda: "5000000000" in net.run("desk", *candles, check=False).stdout, 30)
+        lines = (tmp_path / f"{leader}.log").read_text().splitlines()
+        assert "role primary" in " ".join(json.loads(line)["message"] for line in lines)
+
+
+def test_each_alert_fires_only_when_it_should_and_has_a_runbook(tmp_path):
+    path, tests = DEPLOY / "monitoring/alerts.yaml", []
+    for rule in yaml.safe_load(path.read_text())["groups"][0]["rules"]:
+        name = rule["alert"]
+        assert f"### {name}\n" in (ROOT / "docs/monitoring.md").read_text()
+        series, fine, bad = ALERTS[name.removeprefix("Lockstep")]
+        firing = 'count by (alertname) (ALERTS{alertstate="firing"})'
+        fired = [{"labels": f'{{alertname="{name}"}}', "value": 1}]
+        checks = [
+            {"expr": firing, "eval_time": "9m", "exp_samples": []},
+            {"expr": firing, "eval_time": "20m", "exp_samples": fired},
+        ]
+        inputs = [{"series": series, "values": f"{fine}+0x10 {bad}+0x10"}]
+        tests.append({"interval": "1m", "input_series": inputs, "promql_expr_test": checks})
+    (tmp_path / "tests.yaml").write_text(json.dumps({"rule_files": [str(path)], "tests": tests}))
+
+    assert subprocess.call([program("promtool"), "test", "rules", tmp_path / "tests.yaml"]) == 0
+
+
+def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
+    monkeypatch.setenv("LOCKSTEP_USER", "1000:1000")
+    command = [program("docker-compose"), "-f", DEPLOY / "compose.yaml", "config", "--services"]
+    plan = make_plan({}, tomllib.loads((DEPLOY / "services.toml").read_text()), DEPLOY)
+
+    assert len(subprocess.check_output(command).split()) == 5
+    assert plan.settings.web.listen == "0.0.0.0:8443"
+
+
+@pytest.mark.parametrize("name", ["lockstep-node@.service", "lockstep-services.service"])
+def test_systemd_accepts_a_unit_and_rates_it_hardened(name, tmp_path):
+    unit, analyze = tmp_path / name.replace("@", "@n1"), program("systemd-analyze")
+    unit.write_text((DEPLOY / "systemd" / name).read_text().replace("/opt/lockstep", sys.prefix))
+
+    assert subprocess.call([analyze, "verify", "--recursive-errors=no", unit]) == 0
+    assert subprocess.call([analyze, "security", "--offline=true", "--threshold=25", unit]) == 0
