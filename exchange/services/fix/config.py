@@ -22,7 +22,7 @@ class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         schedule: overrides the gateway's schedule.
     """
 
-    member: str
+    member: Annotated[str, msgspec.Meta(min_length=1)]
     drop_copy: bool = False
     cancel_on_disconnect: bool = False
     schedule: str = ""
