@@ -50,6 +50,7 @@ class AccessServicer(UserServicer):
     def __init__(self, core: Core, secret_box: SecretBox) -> None:
         super().__init__(core)
         self._secret_box = secret_box
+        self._salt = secrets.token_hex()  # a key id opens listen keys, so it must not be guessable
 
     async def CreateApiKey(
         self, request: pb.CreateApiKeyRequest, call: Call
@@ -137,7 +138,8 @@ class AccessServicer(UserServicer):
     async def _issue(
         self, call: Call, request_id: str, wanted: Credential
     ) -> tuple[str, pb.ApiKey]:
-        key, secret = KEY_PREFIX + derived_id(call, request_id), secrets.token_hex(32)
+        key = KEY_PREFIX + derived_id(call, request_id and self._salt + request_id)
+        secret = secrets.token_hex(32)
         if first := self._identities.credential(key):
             times = {"created": first.created, "expires": first.expires}
             again = replace(wanted, sha256=first.sha256, sealed_secret=first.sealed_secret, **times)

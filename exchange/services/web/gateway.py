@@ -86,7 +86,8 @@ class Call:
     @property
     def client(self) -> AsyncClient:
         """A client with the caller's rights and rate limits."""
-        return self.ctx.client_for(self.principal)
+        own = self.principal
+        return self.ctx.client_for(own if own.address else own._replace(address=self.address))
 
     @property
     def markets(self) -> Markets:

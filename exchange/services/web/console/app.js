@@ -13,7 +13,8 @@ import {
   useEffect,
   useShortcuts,
 } from "./kit.js";
-import { setToken, token } from "./lib/api.js";
+import { token } from "./lib/api.js";
+import { identity, signOut } from "./lib/session.js";
 import { connect, connection, disconnect } from "./lib/stream.js";
 import { followSignInLink, SignIn } from "./sign-in.js";
 
@@ -66,7 +67,7 @@ function Shell({ me, pages }) {
       <nav aria-label="Pages">${pages.map(link)}</nav>
       <${Badge} tone=${problem ? "warn" : "up"}>${problem ? "Stale" : "Live"}<//>
       <span>${me.name}</span>
-      <button onClick=${() => setToken("")}>Sign out</button>
+      <button onClick=${signOut}>Sign out</button>
     </header>
     ${problem && html`<p class="notice warn banner" role="alert"><b>Stale since ${format.time(since)} UTC.</b> ${problem}</p>`}
     <main class=${problem ? "stale" : ""}>
@@ -95,7 +96,9 @@ function Session({ pages }) {
 
 function App({ pages }) {
   const current = token.use();
-  return current ? html`<${Session} key=${current} pages=${pages} />` : html`<${SignIn} />`;
+  return current
+    ? html`<${Session} key=${identity(current)} pages=${pages} />`
+    : html`<${SignIn} />`;
 }
 
 function navigate() {

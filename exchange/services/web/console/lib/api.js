@@ -22,12 +22,12 @@ export class ApiError extends Error {
 }
 
 /** Call a path under /api/v1. Throws ApiError; code OUTCOME_UNKNOWN means it may have succeeded. */
-export async function api(method, path, body) {
+export async function api(method, path, body, bearer = token.get()) {
   let response, answer;
   try {
     response = await fetch(`/api/v1${path}`, {
       method,
-      headers: { Authorization: `Bearer ${token.get()}`, "Content-Type": "application/json" },
+      headers: { Authorization: `Bearer ${bearer}`, "Content-Type": "application/json" },
       body: body && JSON.stringify(body),
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });

@@ -1,0 +1,157 @@
+"""Every role against every RPC, REST route, WebSocket channel and Binance endpoint.
+
+Calls come from the descriptors and the router, and expectations from the table in the manual.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import importlib
+import pkgutil
+import re
+import time
+from itertools import product
+from pathlib import Path
+
+import grpc
+import pytest
+
+from exchange.api import v1
+from exchange.config.node_config import LimitsConfig
+from exchange.gateway.access.permissions import GRANTS, MEMBER_ROLES, STAFF_ROLES, Permission
+from exchange.gateway.access.rpc_rules import RULES, permission_of
+from exchange.services.runtime.definition import load_service, service_names
+from exchange.services.web.app import application
+from exchange.services.web.binance.endpoints import ENDPOINTS
+from exchange.services.web.http.routing import BODY_METHODS, PREFIX, ROUTES
+from exchange.services.web.streaming.protocol import CHANNELS
+from tests.service_rig import refusal, venue
+from tests.web_rig import web_venue
+
+MODULES = [one.name for one in pkgutil.iter_modules(v1.__path__) if one.name.endswith("_pb2")]
+FILES = [importlib.import_module(f"{v1.__name__}.{name}").DESCRIPTOR for name in MODULES]
+METHODS = [m for file in FILES for api in file.services_by_name.values() for m in api.methods]
+SELF_CHECKING = {"/", "/openapi.json", "/ws", "/ws/{streams}", "/stream", "/ws-api/v3"}
+SELF_CHECKING |= {f"{PREFIX}/stream", f"{PREFIX}/kyc/callback"}
+"""Static files, sockets that check each message, and the signed callback."""
+
+UNDECODABLE = b"\xff"
+"""Permissions are checked before decoding, so an admitted call fails without any effect."""
+
+
+def documented():
+    """The scope and roles of each permission."""
+    text = (Path(__file__).parents[1] / "docs/access.md").read_text()
+    table = re.search(r"^\| Permission \|.*?\n\n", text, re.DOTALL | re.MULTILINE)[0]
+    head, _, *rows = (
+        [cell.strip(" `") for cell in line.split("|")] for line in table.strip().splitlines()
+    )
+    return {
+        Permission(row[1]): (row[3], {head[at] for at, cell in enumerate(row) if cell == "x"})
+        for row in rows
+    }
+
+
+DOCUMENTED = documented()
+
+
+def may(caller, permission):
+    if permission is Permission.PUBLIC:
+        return True
+    role, _, only = caller.partition("/")
+    scope, roles = DOCUMENTED[permission]
+    return role in roles and only in {"", scope}
+
+
+async def callers(v):
+    tokens = {"nobody": ""}
+    for role in (*STAFF_ROLES, *MEMBER_ROLES):
+        tokens[role] = await v.user_token(role, role, member="alice" * (role in MEMBER_ROLES))
+    for role in ("admin", "broker"):
+        tokens[f"{role}/read"] = ":".join(await v.api_key(user=role, scopes=["read"]))
+    return tokens
+
+
+def test_every_rpc_has_exactly_one_rule():
+    ruled = [
+        (api, name) for api in RULES for names in RULES[api].values() for name in names.split()
+    ]
+    assert sorted(ruled) == sorted((m.containing_service.name, m.name) for m in METHODS)
+
+
+def test_the_manual_has_the_permission_table():
+    assert {
+        name: (scope, roles - {"operator"}) for name, (scope, roles) in GRANTS.items()
+    } == DOCUMENTED
+
+
+def test_every_http_route_has_a_rule():
+    routes = application(None).router.routes()
+    served = {(one.method, one.resource.canonical) for one in routes}
+    served -= {(one.method, PREFIX + one.path) for one in ROUTES}
+    served -= {(one.method, one.path) for one in ENDPOINTS}
+    assert {path for _, path in served if not path.startswith("/console/")} == SELF_CHECKING
+
+
+async def test_an_rpc_without_a_rule_is_refused(tmp_path, monkeypatch):
+    monkeypatch.delitem(RULES, "AccessService")
+    async with venue(tmp_path, demo=False) as v:
+        assert await refusal(v.admin.whoami()) == "PERMISSION_DENIED"
+
+
+async def grpc_code(channel, method, token):
+    invoke = channel.unary_stream(f"/{method.containing_service.full_name}/{method.name}")
+    call = invoke(UNDECODABLE, metadata=[("authorization", f"Bearer {token}")] if token else [])
+    with pytest.raises(grpc.aio.AioRpcError) as caught:
+        await call.read()
+    return caught.value.code().name
+
+
+@pytest.mark.slow
+async def test_every_role_on_every_rpc(tmp_path):
+    names = [name for name in service_names() if load_service(name).default]
+    node, tried = {"limits": LimitsConfig(stranger_rate=0)}, set()
+    async with venue(tmp_path, *names, secure=True, node=node) as v:
+        tokens = await callers(v) | {"service/": "root-token", "trader/": "alice-token"}
+        ports = [to for name, to in v.endpoints.items() if name.endswith("-grpc")]
+        channels = [v.admin.redirected([to]).line.channel for to in (v.endpoint, *ports)]
+        for channel, method in product(channels, METHODS):
+            if await grpc_code(channel, method, "root-token") == "UNIMPLEMENTED":
+                continue
+            tried.add(method.full_name)
+            codes = await asyncio.gather(*(grpc_code(channel, method, t) for t in tokens.values()))
+            for caller, code in zip(tokens, codes, strict=True):
+                refused = "PERMISSION_DENIED" if tokens[caller] else "UNAUTHENTICATED"
+                expected = "INVALID_ARGUMENT" if may(caller, permission_of(method)) else refused
+                assert code == expected, (caller, method.full_name)
+    assert tried == {method.full_name for method in METHODS}, "start the service of these too"
+
+
+@pytest.mark.slow
+async def test_every_role_on_every_route_and_channel(tmp_path):
+    async with web_venue(tmp_path, secure=True) as v:
+        for caller, token in (await callers(v)).items():
+            http, refused = await v.http(token=token), 403 if token else 401
+            for route in ROUTES:
+                path = re.sub(r"\{\w+\}", "1", route.path) + "?x=1" * (route.method in BODY_METHODS)
+                status = 400 if may(caller, route.permission) else refused
+                await http.request(route.method, path, {"x": 1}, status=status)
+            socket = await http.socket()
+            for name, channel in CHANNELS.items():
+                reply = await socket.ask("subscribe", channel=name, x=1)
+                assert reply["status"] == (400 if may(caller, channel.permission) else refused)
+            key, _, secret = token.partition(":")
+            for one in ENDPOINTS:
+                query = f"recvWindow=60000&timestamp={time.time_ns() // 10**6}"
+                query += (
+                    f"&signature={hmac.digest(secret.encode(), query.encode(), 'sha256').hex()}"
+                )
+                async with http.session.request(
+                    one.method, f"{one.path}?{query}", headers={"X-MBX-APIKEY": key}
+                ) as response:
+                    is_refused = response.status in {401, 403}
+                if not may(caller, one.permission):
+                    assert is_refused, (caller, one.path)
+                elif caller in MEMBER_ROLES:  # the dialect has no way for staff to name a member
+                    assert not is_refused, (caller, one.path)
