@@ -22,6 +22,7 @@ from exchange.model import packed_batch
 from exchange.model.batch import EventBatch
 from exchange.model.event import Trade
 from exchange.model.event_scan import NATIVE_SCAN, members_of
+from exchange.model.retirement import RetiredRetry
 from storage.errors import CorruptionError, DiskFaultError
 from storage.event_layout import EventBatchRecord
 from storage.memory_index import MemoryEventStore
@@ -36,7 +37,7 @@ WAIT_S = 10
 def test_an_event_concerns_the_members_that_its_order_states_name(event: Any) -> None:
     found = members_of(event)
     assert len(set(found)) == len(found)
-    if set(found) != owners(event):
+    if set(found) != (set() if isinstance(event, RetiredRetry) else owners(event)):
         raise AssertionError(f"{event}: {found}")
 
 

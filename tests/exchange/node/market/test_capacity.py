@@ -70,8 +70,8 @@ async def test_a_capped_node_refuses_orders_takes_cancels_and_restarts(tmp_path)
     node.start()
     try:
         async with (
-            AsyncClient(node.endpoint, operator="ops", timeout_s=60) as ops,
-            AsyncClient(node.endpoint, member="m1", timeout_s=60) as member,
+            AsyncClient(node.endpoint, operator="ops", timeout=60) as ops,
+            AsyncClient(node.endpoint, member="m1", timeout=60) as member,
         ):
             node.wait_serving()
             await open_market(ops, ["m1"])
