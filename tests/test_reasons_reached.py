@@ -16,7 +16,7 @@ import pytest
 
 from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.model import command as c
-from exchange.model.enums import CancelReason
+from exchange.model.enums import CancelReason, OrderFlag
 from exchange.model.event import AdminRejected, CancelRejected, Event, Rejected
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.reject import RejectReason as R
@@ -78,6 +78,7 @@ CASES: dict[R, Callable[[Recorder], list[Event]]] = {
     R.LIMIT_REACHED: _without_ids_left,
     R.TRADE_RETIRED: _bust_of_a_retired_trade,
     R.POSITIONS_EXIST: _rescaled,
+    R.PRICE_SCALE_MISMATCH: lambda v: v.send(buy(1, "a", 10, 1_000, flags=OrderFlag.PRICE_SCALED)),
     R.UNKNOWN_RECORD: lambda v: v.send(DeleteRecord(-1, "n", "k", "x", "op")),
     R.VERSION_MISMATCH: lambda v: v.send(PutRecord(7, "n", "k", b"", "x", "op")),
     R.TRANSFER_UNBALANCED: lambda v: v.send(

@@ -27,6 +27,8 @@ class BalanceView(NamedTuple):
     initial_margin: int
     maintenance_margin: int
     call_deadline_ts_ns: int
+    withdrawable: int = 0
+    withdrawal_hold: int = 0
 
 
 class HoldingView(NamedTuple):

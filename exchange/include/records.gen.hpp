@@ -136,9 +136,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -160,14 +160,14 @@ enum : int { CALLED_ = 1, MET_ = 2, LIQUIDATED_ = 3 };
 constexpr bool is_MarginCallStatus(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 90 || v == 91 || v == 92 || v == 93; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 90 || v == 91 || v == 92 || v == 93; }
 
 namespace EventKind {
-enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
+enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, QUOTE_PROTECTION_CHANGED_ = 102, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
 }
-constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 90 || v == 91 || v == 92 || v == 93 || v == 99; }
+constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 102 || v == 90 || v == 91 || v == 92 || v == 93 || v == 99; }
 
 struct NewOrder {
   uint32_t member_id{};
@@ -2200,6 +2200,56 @@ inline bool get(In& in, SetWithdrawalHold& r) {
   return true;
 }
 
+struct QuoteProtection {
+  uint32_t account_id{};
+  uint64_t window_ns{};
+  uint64_t freeze_ns{};
+  uint64_t max_trades{};
+  uint64_t max_qty{};
+  uint64_t max_net_qty{};
+  bool operator==(const QuoteProtection&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const QuoteProtection& r) {
+  out.u32(r.account_id);
+  out.u64(r.window_ns);
+  out.u64(r.freeze_ns);
+  out.u64(r.max_trades);
+  out.u64(r.max_qty);
+  out.u64(r.max_net_qty);
+}
+inline bool get(In& in, QuoteProtection& r) {
+  if (!in.need(44, "QuoteProtection")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.window_ns = load<uint64_t>(in.at() + 4);
+  r.freeze_ns = load<uint64_t>(in.at() + 12);
+  r.max_trades = load<uint64_t>(in.at() + 20);
+  r.max_qty = load<uint64_t>(in.at() + 28);
+  r.max_net_qty = load<uint64_t>(in.at() + 36);
+  in.skip(44);
+  return true;
+}
+
+struct SetQuoteProtection {
+  QuoteProtection protection{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const SetQuoteProtection&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const SetQuoteProtection& r) {
+  put(out, r.protection);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, SetQuoteProtection& r) {
+  if (!in.need(0, "SetQuoteProtection")) return false;
+  if (!get(in, r.protection)) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
 struct Accepted {
   OrderState order{};
   bool operator==(const Accepted&) const = default;
@@ -3745,6 +3795,24 @@ inline bool get(In& in, WithdrawalHoldChanged& r) {
   return true;
 }
 
+struct QuoteProtectionChanged {
+  uint64_t frozen_until_ns{};
+  QuoteProtection protection{};
+  bool operator==(const QuoteProtectionChanged&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const QuoteProtectionChanged& r) {
+  out.u64(r.frozen_until_ns);
+  put(out, r.protection);
+}
+inline bool get(In& in, QuoteProtectionChanged& r) {
+  if (!in.need(8, "QuoteProtectionChanged")) return false;
+  r.frozen_until_ns = load<uint64_t>(in.at());
+  in.skip(8);
+  if (!get(in, r.protection)) return false;
+  return true;
+}
+
 struct HeadRow {
   uint64_t applied_index{};
   uint64_t next_event_seq{};
@@ -3913,8 +3981,20 @@ struct LateMinuteRow {
   uint64_t first_trade_id{};
   u128 qty{};
   u128 value{};
+  uint64_t value_high{};
+  [[gnu::always_inline]] bool is_extended() const { return value_high != uint64_t{}; }
   bool operator==(const LateMinuteRow&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const LateMinuteRow& r) {
+  out.u64(r.value_high);
+}
+inline bool get_extension(In& in, LateMinuteRow& r) {
+  if (!in.need(8, "LateMinuteRow")) return false;
+  r.value_high = load<uint64_t>(in.at());
+  in.skip(8);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const LateMinuteRow& r) {
   out.u32(r.instrument_id);
@@ -3922,6 +4002,9 @@ struct LateMinuteRow {
   out.u64(r.first_trade_id);
   out.u128(r.qty);
   out.u128(r.value);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, LateMinuteRow& r) {
   if (!in.need(52, "LateMinuteRow")) return false;
@@ -3931,6 +4014,8 @@ inline bool get(In& in, LateMinuteRow& r) {
   r.qty = load<u128>(in.at() + 20);
   r.value = load<u128>(in.at() + 36);
   in.skip(52);
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("LateMinuteRow"));
   return true;
 }
 
@@ -4432,6 +4517,60 @@ inline bool get(In& in, DarkBookRow& r) {
   return true;
 }
 
+struct BracketExit {
+  uint64_t parent_id{};
+  uint64_t order_id{};
+  uint64_t sibling_id{};
+  int64_t due_qty{};
+  bool operator==(const BracketExit&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const BracketExit& r) {
+  out.u64(r.parent_id);
+  out.u64(r.order_id);
+  out.u64(r.sibling_id);
+  out.i64(r.due_qty);
+}
+inline bool get(In& in, BracketExit& r) {
+  if (!in.need(32, "BracketExit")) return false;
+  r.parent_id = load<uint64_t>(in.at());
+  r.order_id = load<uint64_t>(in.at() + 8);
+  r.sibling_id = load<uint64_t>(in.at() + 16);
+  r.due_qty = load<int64_t>(in.at() + 24);
+  in.skip(32);
+  return true;
+}
+
+struct QuoteGuard {
+  QuoteProtection protection{};
+  uint64_t window_end_ns{};
+  uint64_t frozen_until_ns{};
+  uint64_t trades{};
+  Int256 qty{};
+  Int256 net_qty{};
+  bool operator==(const QuoteGuard&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const QuoteGuard& r) {
+  out.u64(r.window_end_ns);
+  out.u64(r.frozen_until_ns);
+  out.u64(r.trades);
+  out.i256(r.qty);
+  out.i256(r.net_qty);
+  put(out, r.protection);
+}
+inline bool get(In& in, QuoteGuard& r) {
+  if (!in.need(88, "QuoteGuard")) return false;
+  r.window_end_ns = load<uint64_t>(in.at());
+  r.frozen_until_ns = load<uint64_t>(in.at() + 8);
+  r.trades = load<uint64_t>(in.at() + 16);
+  r.qty = load<Int256>(in.at() + 24);
+  r.net_qty = load<Int256>(in.at() + 56);
+  in.skip(88);
+  if (!get(in, r.protection)) return false;
+  return true;
+}
+
 struct WindowRow {
   IdWindow id_window{};
   uint64_t day_start_ns{};
@@ -4739,6 +4878,8 @@ struct BalanceViewRow {
   Int256 initial_margin{};
   Int256 maintenance_margin{};
   uint64_t call_deadline_ts_ns{};
+  Int256 withdrawable{};
+  Int256 withdrawal_hold{};
   std::string_view currency{};
   bool operator==(const BalanceViewRow&) const = default;
 };
@@ -4752,10 +4893,12 @@ struct BalanceViewRow {
   out.i256(r.initial_margin);
   out.i256(r.maintenance_margin);
   out.u64(r.call_deadline_ts_ns);
+  out.i256(r.withdrawable);
+  out.i256(r.withdrawal_hold);
   out.str(r.currency);
 }
 inline bool get(In& in, BalanceViewRow& r) {
-  if (!in.need(232, "BalanceViewRow")) return false;
+  if (!in.need(296, "BalanceViewRow")) return false;
   r.cash = load<Int256>(in.at());
   r.reserved = load<Int256>(in.at() + 32);
   r.buying_power = load<Int256>(in.at() + 64);
@@ -4764,7 +4907,9 @@ inline bool get(In& in, BalanceViewRow& r) {
   r.initial_margin = load<Int256>(in.at() + 160);
   r.maintenance_margin = load<Int256>(in.at() + 192);
   r.call_deadline_ts_ns = load<uint64_t>(in.at() + 224);
-  in.skip(232);
+  r.withdrawable = load<Int256>(in.at() + 232);
+  r.withdrawal_hold = load<Int256>(in.at() + 264);
+  in.skip(296);
   if (!in.str(r.currency, 32, true, "currency")) return false;
   return true;
 }
@@ -4979,6 +5124,7 @@ constexpr uint8_t kind_of(const TradesRetired*) { return 93; }
 constexpr uint8_t kind_of(const Requeued*) { return 99; }
 constexpr uint8_t kind_of(const RecordChanged*) { return 100; }
 constexpr uint8_t kind_of(const WithdrawalHoldChanged*) { return 101; }
+constexpr uint8_t kind_of(const QuoteProtectionChanged*) { return 102; }
 
 // Decodes the content of a command record and hands it to `visit`; false and a reason in
 // `in` where it is no command.
@@ -5293,6 +5439,13 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       if (rules_version < 9) break;
       SetWithdrawalHold command;
       if (!get(in, command) || !in.at_end("SetWithdrawalHold")) return false;
+      visit(command);
+      return true;
+    }
+    case 104: {
+      if (rules_version < 9) break;
+      SetQuoteProtection command;
+      if (!get(in, command) || !in.at_end("SetQuoteProtection")) return false;
       visit(command);
       return true;
     }

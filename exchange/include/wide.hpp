@@ -58,6 +58,7 @@ struct Int256 {
   constexpr Int256(u128 v) : w{static_cast<uint64_t>(v), static_cast<uint64_t>(v >> 64), 0, 0} {}
 
   constexpr bool negative() const { return w[3] >> 63; }
+  constexpr u128 low() const { return static_cast<u128>(w[1]) << 64 | w[0]; }
   constexpr bool zero() const { return !(w[0] | w[1] | w[2] | w[3]); }
   constexpr explicit operator bool() const { return !zero(); }
 

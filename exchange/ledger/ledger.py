@@ -133,8 +133,11 @@ class Ledger:
         member = Kind.MEMBER
         money: defaultdict[tuple[Kind, int, str], int] = defaultdict(int)
         for account_id, instrument_id, qty, notional in found.moved:
-            self._add((member, account_id, _unit(instrument_id, "")), qty)
-            currency, scale, is_future = self._terms[instrument_id]
+            currency, scale, is_future, base_asset, base_scale, _ = self._terms[instrument_id]
+            if base_asset:
+                money[member, account_id, base_asset] += qty * base_scale
+            else:
+                self._add((member, account_id, _unit(instrument_id, "")), qty)
             if not is_future:
                 money[member, account_id, currency] += notional * scale
         for house, rows in ((Kind.FEES, found.paid), (Kind.CLEARING, found.varied)):

@@ -32,7 +32,6 @@ from exchange.model.risk_event import (
     TradeFees,
     VariationSettled,
 )
-from exchange.model.units import cash_scale
 
 
 class EntryKind(IntEnum):
@@ -53,6 +52,9 @@ class Terms(NamedTuple):
     currency: str
     scale: int
     is_future: bool
+    base_asset: str = ""
+    base_scale: int = 1
+    converted_at_trade_id: int = 0
 
 
 TermsOf = Callable[[int], Terms]
@@ -82,8 +84,11 @@ def terms_of(instrument: Instrument) -> Terms:
     """The terms that the ledger needs of an instrument."""
     return Terms(
         instrument.currency,
-        cash_scale(instrument.qty_decimals, instrument.contract_multiplier),
+        instrument.cash_scale,
         instrument.asset_class == AssetClass.FUTURE,
+        instrument.base_asset,
+        instrument.base_scale,
+        instrument.converted_at_trade_id,
     )
 
 
@@ -91,7 +96,7 @@ def transaction_of(event: Event, terms: TermsOf) -> Transaction | None:
     """The transaction of an event; None for an event that moves nothing."""
     match event:
         case Trade(trade_id=trade_id, price=price, qty=qty):
-            sides = _sides(event.buy, event.sell, price, qty, terms)
+            sides = _sides(event, price, qty, terms)
             return Transaction(EntryKind.TRADE, trade_id, "", sides)
         case TradeFees(trade_id=trade_id):
             accounts = (event.buy_account_id, event.sell_account_id)
@@ -126,7 +131,7 @@ def transaction_of(event: Event, terms: TermsOf) -> Transaction | None:
 def _bust(event: TradeBusted, terms: TermsOf) -> Transaction:
     accounts = (event.buy.account_id, event.sell.account_id)
     postings = (
-        *_sides(event.buy, event.sell, event.price, -event.qty, terms),
+        *_sides(event, event.price, -event.qty, terms),
         *_fees(accounts, (-event.buy_fee, -event.sell_fee), event.currency),
     )
     return Transaction(EntryKind.BUST, event.trade_id, event.reason, postings)
@@ -136,24 +141,32 @@ def _correction(event: TradeCorrected, terms: TermsOf) -> Transaction:
     accounts = (event.buy.account_id, event.sell.account_id)
     former = (-event.former_buy_fee, -event.former_sell_fee)
     postings = (
-        *_sides(event.buy, event.sell, event.former_price, -event.former_qty, terms),
+        *_sides(event, event.former_price, -event.former_qty, terms),
         *_fees(accounts, former, event.currency),
-        *_sides(event.buy, event.sell, event.price, event.qty, terms),
+        *_sides(event, event.price, event.qty, terms),
         *_fees(accounts, (event.buy_fee, event.sell_fee), event.currency),
     )
     return Transaction(EntryKind.CORRECTION, event.trade_id, event.reason, postings)
 
 
 def _sides(
-    buy: OrderState, sell: OrderState, price: int, qty: int, terms: TermsOf
+    event: Trade | TradeBusted | TradeCorrected, price: int, qty: int, terms: TermsOf
 ) -> tuple[Posting, ...]:
-    return (*_side(buy, price, qty, terms), *_side(sell, price, -qty, terms))
+    return (
+        *_side(event.buy, event.trade_id, price, qty, terms),
+        *_side(event.sell, event.trade_id, price, -qty, terms),
+    )
 
 
-def _side(order: OrderState, price: int, qty: int, terms: TermsOf) -> tuple[Posting, ...]:
+def _side(
+    order: OrderState, trade_id: int, price: int, qty: int, terms: TermsOf
+) -> tuple[Posting, ...]:
     """What one side gets (`qty` > 0) or gives, by its own order."""
-    currency, scale, is_future = terms(order.instrument_id)
-    got = security(Kind.MEMBER, order.instrument_id, qty, order.account_id)
+    currency, scale, is_future, base_asset, base_scale, converted_at = terms(order.instrument_id)
+    if base_asset and trade_id > converted_at:
+        got = money(Kind.MEMBER, base_asset, qty * base_scale, order.account_id)
+    else:
+        got = security(Kind.MEMBER, order.instrument_id, qty, order.account_id)
     if is_future:
         return (got,)
     return got, money(Kind.MEMBER, currency, -price * qty * scale, order.account_id)

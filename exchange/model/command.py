@@ -18,6 +18,7 @@ from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, Se
 from exchange.model.corporate_action import SplitInstrument
 from exchange.model.dark import SetDarkRules
 from exchange.model.instrument import BASIC_FIELDS, Instrument
+from exchange.model.quote_protection import SetQuoteProtection
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.retirement import RetirementCommand
 from exchange.model.risk_command import RiskCommand
@@ -81,6 +82,7 @@ class CommandKind(IntEnum):
     DELETE_RECORD = 101
     TRANSFER = 102
     SET_WITHDRAWAL_HOLD = 103
+    SET_QUOTE_PROTECTION = 104
 
     ACTIVATE_RULES = 90
     SET_ID_WINDOW = 91
@@ -395,4 +397,5 @@ Command = (
     | DeleteRecord
     | Transfer
     | SetWithdrawalHold
+    | SetQuoteProtection
 )

@@ -30,6 +30,7 @@ from exchange.model.corporate_action import InstrumentSplit
 from exchange.model.dark import DarkEvent
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
+from exchange.model.quote_protection import QuoteProtectionChanged
 from exchange.model.record_store import RecordChanged
 from exchange.model.retirement import RetirementEvent
 from exchange.model.risk_event import RiskEvent
@@ -101,6 +102,7 @@ class EventKind(IntEnum):
 
     RECORD_CHANGED = 100
     WITHDRAWAL_HOLD_CHANGED = 101
+    QUOTE_PROTECTION_CHANGED = 102
 
     RULES_ACTIVATED = 90
     ID_WINDOW_CHANGED = 91
@@ -420,4 +422,5 @@ Event = (
     | DarkEvent
     | RecordChanged
     | WithdrawalHoldChanged
+    | QuoteProtectionChanged
 )

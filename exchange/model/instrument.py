@@ -165,6 +165,10 @@ class Instrument(msgspec.Struct, frozen=True, gc=False):
         """The largest well-formed quantity."""
         return max(self.max_order_qty, QTY_MAX)
 
+    def traded_value(self, price: int, qty: int) -> int:
+        """What fees are charged on, cash units: the displayed price counts, without its sign."""
+        return abs(price - self.price_offset) * qty * self.cash_scale
+
     def tick_at(self, price: int) -> int:
         """The tick size at a price."""
         for band in reversed(self.tick_table):
@@ -175,12 +179,7 @@ class Instrument(msgspec.Struct, frozen=True, gc=False):
     def on_tick_table(self, price: int, side: int) -> int:
         """A computed price, rounded to the tick table if there is one: a buy down, a sell up."""
         tick = self.tick_at(price) if self.tick_table else 1
-        lower = price // tick * tick
-        return (
-            lower
-            if side == Side.BUY or lower == price or lower + tick > PRICE_MAX
-            else lower + tick
-        )
+        return price // tick * tick if side == Side.BUY else -(-price // tick) * tick
 
     def band(self) -> Band:
         """The static band (R7.1): the limit prices that are allowed."""

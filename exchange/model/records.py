@@ -21,6 +21,11 @@ from exchange.model.event import EventKind as E
 from exchange.model.instrument import Account, BondTerms, Instrument, Member, OptionTerms, TickBand
 from exchange.model.layout import Layout
 from exchange.model.order_record import ORDER_STATE as ORDER_STATE  # noqa: PLC0414 - a table here
+from exchange.model.quote_protection import (
+    QuoteProtection,
+    QuoteProtectionChanged,
+    SetQuoteProtection,
+)
 from exchange.model.record_store import DeleteRecord, PutRecord, RecordChanged, StoredRecord
 from exchange.model.risk_records import RISK_COMMANDS, RISK_EVENTS
 from exchange.model.rules_version import ActivateRules, RulesActivated
@@ -85,6 +90,10 @@ _WRITE = "namespace name, key text, value blob, request_id id, operator name"
 STORED_RECORD = Layout(StoredRecord, f"version u64, ts_ns u64, {_WRITE}")
 TRANSFER_LEG = Layout(
     TransferLeg, "account_id u32, instrument_id u32, amount i256, price i64, currency name"
+)
+QUOTE_PROTECTION = Layout(
+    QuoteProtection,
+    "account_id u32, window_ns u64, freeze_ns u64, max_trades u64, max_qty u64, max_net_qty u64",
 )
 WITHDRAWAL_HOLD = Layout(WithdrawalHold, "account_id u32, amount u128, currency name")
 
@@ -183,6 +192,9 @@ COMMANDS: dict[int, Layout[Any]] = {
     C.TRANSFER: Layout(Transfer, f"allow_overdraft u8, legs list, {_PER_CLASS}", TRANSFER_LEG),
     C.SET_WITHDRAWAL_HOLD: Layout(
         SetWithdrawalHold, "hold record, request_id id, operator name", WITHDRAWAL_HOLD
+    ),
+    C.SET_QUOTE_PROTECTION: Layout(
+        SetQuoteProtection, "protection record, request_id id, operator name", QUOTE_PROTECTION
     ),
 }
 
@@ -317,6 +329,9 @@ EVENTS: dict[int, Layout[Any]] = {
     E.DARK_CROSSED: Layout(d.DarkCrossed, "instrument_id u32, price i64, volume u128"),
     E.RECORD_CHANGED: Layout(RecordChanged, "deleted u8, record record", STORED_RECORD),
     E.WITHDRAWAL_HOLD_CHANGED: Layout(WithdrawalHoldChanged, "hold record", WITHDRAWAL_HOLD),
+    E.QUOTE_PROTECTION_CHANGED: Layout(
+        QuoteProtectionChanged, "frozen_until_ns u64, protection record", QUOTE_PROTECTION
+    ),
 }
 
 COMMAND_KIND: dict[type, C] = {row.record: C(kind) for kind, row in COMMANDS.items()}

@@ -30,6 +30,7 @@ class RejectReason(IntEnum):
 
     UNKNOWN_SYMBOL = 201
     INSTRUMENT_RETIRED = 202
+    INSTRUMENT_EXPIRED = 203
 
     INVALID_CL_ORD_ID = 301
     INVALID_SIDE = 302
@@ -69,6 +70,12 @@ class RejectReason(IntEnum):
     BELOW_MIN_BLOCK_QTY = 346
     DARK_BOOK_NOT_CONTINUOUS = 347
 
+    PRICE_SCALE_MISMATCH = 350
+    INVALID_CASH_QTY = 351
+    CASH_QTY_NOT_FILLABLE = 352
+    INVALID_BRACKET = 353
+    ORDER_SUSPENDED = 354
+
     BELOW_MIN_ORDER_QTY = 401
     ABOVE_MAX_ORDER_QTY = 402
     ABOVE_MAX_ORDER_NOTIONAL = 403
@@ -86,6 +93,9 @@ class RejectReason(IntEnum):
     INSUFFICIENT_MARGIN = 415
     CONCENTRATION_EXCEEDED = 416
     DAY_TRADE_LIMIT_REACHED = 417
+    BELOW_MIN_ORDER_NOTIONAL = 420
+    SHORT_SALE_NOT_MARKED = 421
+    QUOTES_FROZEN = 422
 
     EXCHANGE_CLOSED = 501
     INSTRUMENT_HALTED = 502
@@ -147,7 +157,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.TIME_IN_FORCE_NOT_SUPPORTED: "this engine version does not support the TIF",
     RejectReason.INSTRUCTION_NOT_SUPPORTED: "this engine version does not support an order flag",
     RejectReason.INVALID_STP_MODE: "unknown self-trade prevention mode",
-    RejectReason.INVALID_QUANTITY: "order_qty must be between 1 and 2**40 base units",
+    RejectReason.INVALID_QUANTITY: "order_qty must be 1 to 2**40 base units, or up to a larger "
+    "max_order_qty of the instrument",
     RejectReason.QUANTITY_NOT_A_LOT_MULTIPLE: "order_qty must be a multiple of the lot size",
     RejectReason.PRICE_REQUIRED: "an order of this type needs a price",
     RejectReason.PRICE_NOT_ALLOWED: "an order of this type must not have a price",
@@ -192,7 +203,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.HALTED_UNTIL_NEXT_DAY: "halted until the next day by a level 3 circuit breaker",
     RejectReason.DUPLICATE_REQUEST_ID: "this request_id was used before with other content",
     RejectReason.INVALID_REQUEST_ID: "request_id must be 1 to 36 printable ASCII characters",
-    RejectReason.INVALID_SYMBOL: "a symbol is 1 to 16 characters of A-Z 0-9 . _ -",
+    RejectReason.INVALID_SYMBOL: "a symbol is 1 to 32 characters of A-Z 0-9 . _ - / :",
     RejectReason.SYMBOL_EXISTS: "an instrument with this symbol exists",
     RejectReason.INVALID_NAME: "a name is 1 to 32 characters of A-Z a-z 0-9 . _ -",
     RejectReason.NAME_EXISTS: "the name is taken",
@@ -235,5 +246,18 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.UNKNOWN_RECORD: "no such record",
     RejectReason.VERSION_MISMATCH: "the record is not at the expected version; read it again",
     RejectReason.TRANSFER_UNBALANCED: "the legs must sum to zero in each asset and instrument",
+    RejectReason.INSTRUMENT_EXPIRED: "trading ended at the instrument's expiry",
+    RejectReason.PRICE_SCALE_MISMATCH: "prices must be in the instrument's own scale, and marked "
+    "PRICE_SCALED exactly when that is not 1e-9",
+    RejectReason.INVALID_CASH_QTY: "cash_qty needs a lit DAY or IOC market order with order_qty 0 "
+    "and no min_qty, in an instrument with positive prices",
+    RejectReason.CASH_QTY_NOT_FILLABLE: "cash_qty does not pay for one lot that can trade now",
+    RejectReason.INVALID_BRACKET: "an exit is a plain resting limit or stop with its entry's "
+    "account, symbol and quantity, on the other side, linked only to another exit",
+    RejectReason.ORDER_SUSPENDED: "an exit cannot be replaced before its entry fills; cancel it",
+    RejectReason.BELOW_MIN_ORDER_NOTIONAL: "the order's value is below min_order_notional",
+    RejectReason.SHORT_SALE_NOT_MARKED: "a sale beyond the position needs the short-sale mark "
+    "that the instrument's short_sale_rule requires",
+    RejectReason.QUOTES_FROZEN: "market-maker protection has tripped; wait, or set it again",
 }
 """One sentence a reason, complete (a test compares it with the enum)."""

@@ -16,7 +16,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from exchange.model.enums import OrdStatus, Phase, Side
-from exchange.model.event import LevelChanged, OrderState, Trade
+from exchange.model.event import InstrumentChanged, LevelChanged, OrderState, Trade
 from exchange.model.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
 from exchange.scenario.venue import Venue
 
@@ -45,6 +45,7 @@ def _orders(venue: Venue) -> Iterator[str]:
 def _positions(venue: Venue) -> Iterator[str]:
     moved: defaultdict[tuple[int, int], int] = defaultdict(int)
     delivered: defaultdict[int, int] = defaultdict(int)
+    pairs = set()
     for event in venue.events:
         match event:
             case Trade():
@@ -54,14 +55,18 @@ def _positions(venue: Venue) -> Iterator[str]:
             case TradeCorrected():
                 buyer, seller = event.buy.account_id, event.sell.account_id
                 qty = event.qty - event.former_qty
+            case InstrumentChanged(instrument=instrument) if instrument.base_asset:
+                pairs.add(instrument.instrument_id)
+                continue
             case PositionAdjusted():
                 moved[event.account_id, event.instrument_id] += event.qty
                 delivered[event.instrument_id] += event.qty
                 continue
             case _:
                 continue
-        moved[buyer, event.instrument_id] += qty
-        moved[seller, event.instrument_id] -= qty
+        if event.instrument_id not in pairs:
+            moved[buyer, event.instrument_id] += qty
+            moved[seller, event.instrument_id] -= qty
     held = {(p.account_id, p.instrument_id): p.qty for p in venue.engine.positions(0)}
     if held != {key: qty for key, qty in moved.items() if qty}:
         yield f"R11.2: positions {held} are not what the trades moved"

@@ -4,9 +4,20 @@ from __future__ import annotations
 
 import re
 
+from exchange.model.price_scale import PriceScale
 from exchange.scenario.faults import StatementFault
 
 _NUMBER = re.compile(r"(-?)([0-9]{1,40})(?:\.([0-9]{1,40}))?")
+_SPAN = re.compile(r"\+([0-9]{1,18})(ns|us|ms|s|m|h|d)")
+_NS = {
+    "ns": 1,
+    "us": 1_000,
+    "ms": 1_000_000,
+    "s": 1_000_000_000,
+    "m": 60_000_000_000,
+    "h": 3_600_000_000_000,
+    "d": 86_400_000_000_000,
+}
 
 
 def to_integer(text: str, decimals: int) -> int:
@@ -50,3 +61,17 @@ def normal(text: str) -> str:
     whole, fraction = match[2].lstrip("0") or "0", (match[3] or "").rstrip("0")
     number = f"{whole}.{fraction}" if fraction else whole
     return number if number == "0" else match[1] + number
+
+
+def to_price(text: str, scale: PriceScale) -> int:
+    """A displayed price in units; below an offset's range it is -1, for the engine to reject."""
+    units = to_integer(text, scale.decimals) + scale.offset
+    return -1 if scale.offset and units < 1 else units
+
+
+def nanoseconds(text: str) -> int:
+    """A span such as `+5m` in nanoseconds."""
+    match = _SPAN.fullmatch(text)
+    if match is None:
+        raise StatementFault(f"{text!r} is no span of time; expected one like +5m or +250ms")
+    return int(match[1]) * _NS[match[2]]

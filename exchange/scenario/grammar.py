@@ -37,10 +37,15 @@ def _set(text: str) -> frozenset[str]:
 INSTRUMENT_KEYS = _set(
     "tick lot ref static_band dynamic_band tick_size lot_size qty_decimals min_order_qty"
     " max_order_qty max_order_notional reference_price static_band_bp contract_multiplier"
-    " stp_default asset_class currency mic status schedule"
+    " stp_default asset_class currency mic status schedule base haircut min_order_notional"
+    " tick_table allocation short_sales isin expiry underlying strike option_type style face_value"
+    " coupon coupons_per_year day_count"
 )
 
-_NEW_KEYS = _set("type tif stop trail peg offset cap display min_qty expire stp group oco account")
+_NEW_KEYS = _set(
+    "type tif stop trail peg offset cap display min_qty expire stp group oco account"
+    " cash_qty parent"
+)
 _REPLACE_KEYS = _set("qty price new display min_qty stop trail offset cap expire")
 _OPERATOR = _set("reason request_id")
 _LIMIT_KEYS = _set(
@@ -52,7 +57,7 @@ SETUP: dict[str, Form] = {
     "instrument": Form(
         "instrument SYMBOL tick=0.01 lot=1 [field=value ...]",
         (1, 1),
-        INSTRUMENT_KEYS | {"request_id"},
+        INSTRUMENT_KEYS | {"request_id", "min_price", "price_decimals"},
     ),
     "member": Form(
         "member NAME [standing=active|disabled] [cancel_on_disconnect=yes|no] [limit=value ...]",
@@ -60,7 +65,7 @@ SETUP: dict[str, Form] = {
         _LIMIT_KEYS
         | _set(
             "standing cancel_on_disconnect request_id order_rate order_burst session_rate"
-            " session_burst fee_tier restricted"
+            " session_burst fee_tier restricted lei"
         ),
     ),
     "account": Form(
@@ -75,7 +80,10 @@ COMMANDS: dict[str, Form] = {
         "new MEMBER CL_ORD_ID SYMBOL buy|sell QTY [@ PRICE | market] [key=value ...] [flags]",
         (5, 5),
         _NEW_KEYS,
-        _set("market hidden post_only post_only_reprice aon reduce_only dark"),
+        _set(
+            "market hidden post_only post_only_reprice aon reduce_only dark short short_exempt"
+            " agency principal riskless_principal quote"
+        ),
         priced=True,
     ),
     "replace": Form(
@@ -88,6 +96,7 @@ COMMANDS: dict[str, Form] = {
         "mass_cancel MEMBER [symbol=ABC] [side=buy] [account=NAME] [new=CL_ORD_ID]",
         (1, 1),
         _set("symbol side account new"),
+        _set("quotes"),
     ),
     "phase": Form("phase SYMBOL PHASE", (2, 2), _set("request_id")),
     "halt": Form(
@@ -143,9 +152,23 @@ COMMANDS: dict[str, Form] = {
         _set("block continuous cross side open request_id"),
     ),
     "index": Form("index SYMBOL VALUE", (2, 2), _set("request_id")),
-    "update": Form("update SYMBOL [field=value ...]", (1, 1), INSTRUMENT_KEYS | {"request_id"}),
+    "update": Form(
+        "update SYMBOL [field=value ...]", (1, 1), INSTRUMENT_KEYS | {"request_id", "symbol"}
+    ),
     "failover": Form("failover [after=+5m]", (0, 0), _set("after")),
     "deposit": Form("deposit MEMBER CURRENCY AMOUNT", (3, 3), _set("account request_id")),
+    "transfer": Form(
+        "transfer FROM TO ASSET|SYMBOL AMOUNT [price=10.00] [overdraft]",
+        (4, 4),
+        _set("price"),
+        _set("overdraft"),
+    ),
+    "hold": Form("hold MEMBER CURRENCY AMOUNT", (3, 3), _set("account")),
+    "protect": Form(
+        "protect MEMBER [window=+1s] [freeze=+5s] [trades=3] [qty=100] [net_qty=50]",
+        (1, 1),
+        _set("account window freeze trades qty net_qty"),
+    ),
     "deliver": Form("deliver MEMBER SYMBOL QTY [cost=10.00]", (3, 3), _set("account cost")),
     "fees": Form(
         "fees SYMBOL|market [maker=-1bp] [taker=3bp]", (1, 1), _set("maker taker auction tier")
@@ -204,7 +227,7 @@ EXPECTATIONS: dict[str, Form] = {
     "trade": Form(
         "trade BUYER SELLER QTY @ PRICE",
         (3, 3),
-        _set("id aggressor buy_leaves sell_leaves book"),
+        _set("id aggressor buy_leaves sell_leaves book buy_fee sell_fee"),
         priced=True,
     ),
     "canceled": Form(

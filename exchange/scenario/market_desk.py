@@ -9,13 +9,12 @@ from exchange.model.command import UNKNOWN_ID
 from exchange.model.dark import SetDarkRules, default_dark_rules
 from exchange.model.enums import AssetClass, BreakerScope, Phase
 from exchange.model.event import Event
+from exchange.model.price_scale import PriceScale
 from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules, default_rules
-from exchange.model.units import PRICE_DECIMALS
-from exchange.scenario.decimals import to_integer
+from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import basis_points, number_of
 from exchange.scenario.names import OrderNames
-from exchange.scenario.order_desk import nanoseconds
 from exchange.scenario.parties import OPERATOR
 from exchange.scenario.statement import Words
 from exchange.scenario.venue import Venue
@@ -73,7 +72,7 @@ class MarketDesk:
     def index(self, words: Words) -> list[Event]:
         """`index SYMBOL VALUE`: a new value of an index."""
         symbol, value = words.args
-        price = to_integer(value, PRICE_DECIMALS)
+        price = to_price(value, PriceScale.of(self._venue.instrument(symbol)))
         number = self._instrument_id(symbol)
         return self._venue.apply(SetIndex(number, price, self._request(words), OPERATOR))
 

@@ -24,9 +24,9 @@ from exchange.model.command import (
 from exchange.model.corporate_action import SplitInstrument
 from exchange.model.enums import AssetClass, KillScope, Phase, Side
 from exchange.model.event import AdminAccepted, Event
+from exchange.model.price_scale import PriceScale
 from exchange.model.risk_command import BustTrade, CorrectTrade
-from exchange.model.units import PRICE_DECIMALS
-from exchange.scenario.decimals import to_integer
+from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import (
     changed_instrument,
@@ -36,7 +36,6 @@ from exchange.scenario.instrument_fields import (
 )
 from exchange.scenario.market_desk import MarketDesk
 from exchange.scenario.names import OrderNames
-from exchange.scenario.order_desk import nanoseconds
 from exchange.scenario.parties import OPERATOR, Parties
 from exchange.scenario.statement import Words
 from exchange.scenario.venue import Venue
@@ -59,7 +58,7 @@ class OperatorDesk:
     def instrument(self, words: Words) -> list[Event]:
         """`instrument SYMBOL ...`: create it, then open it (the default is CONTINUOUS)."""
         (symbol,) = words.args
-        instrument = new_instrument(symbol, words.keys)
+        instrument = new_instrument(symbol, words.keys, self._venue)
         events = self._venue.apply(CreateInstrument(instrument, self._request(words), OPERATOR))
         first = events[0]
         if isinstance(first, AdminAccepted) and not first.repeated:
@@ -76,7 +75,7 @@ class OperatorDesk:
         former = self._venue.instrument(symbol)
         if former is None:
             raise StatementFault(f"there is no instrument {symbol}")
-        instrument = changed_instrument(former, words.keys)
+        instrument = changed_instrument(former, words.keys, self._venue)
         mask = changed_mask(words.keys)
         return self._venue.apply(UpdateInstrument(instrument, self._request(words), OPERATOR, mask))
 
@@ -185,12 +184,12 @@ class OperatorDesk:
         keys = words.keys
         trade_id = _trade_id(words.args[0])
         trade = self._venue.engine.trade(trade_id)
-        views = self._venue.engine.instruments()
-        decimals = {v.instrument.instrument_id: v.instrument.qty_decimals for v in views}
+        view = self._venue.engine.instrument(trade.instrument_id) if trade else None
+        scale = PriceScale.of(view and view.instrument)
         command = CorrectTrade(
             trade_id=trade_id,
-            price=to_integer(keys["price"], PRICE_DECIMALS) if "price" in keys else 0,
-            qty=to_integer(keys["qty"], decimals[trade.instrument_id] if trade else 0)
+            price=to_price(keys["price"], scale) if "price" in keys else 0,
+            qty=to_integer(keys["qty"], view.instrument.qty_decimals if view else 0)
             if "qty" in keys
             else 0,
             request_id=self._request(words),

@@ -7,7 +7,6 @@ checks nothing that the rulebook checks: a wrong tick or a missing price goes to
 
 from __future__ import annotations
 
-import re
 from typing import NamedTuple
 
 from exchange.model.command import (
@@ -21,9 +20,9 @@ from exchange.model.command import (
 )
 from exchange.model.enums import OrderFlag, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Event
+from exchange.model.price_scale import PriceScale
 from exchange.model.terms import NO_TERMS, NOTHING_CHANGED
-from exchange.model.units import PRICE_DECIMALS
-from exchange.scenario.decimals import to_integer
+from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import NotSupportedFault, StatementFault
 from exchange.scenario.instrument_fields import number_of
 from exchange.scenario.names import OrderNames
@@ -40,16 +39,12 @@ _FLAGS = {
     "aon": OrderFlag.ALL_OR_NONE,
     "reduce_only": OrderFlag.REDUCE_ONLY,
     "dark": OrderFlag.DARK_BOOK,
-}
-_SPAN = re.compile(r"\+([0-9]{1,18})(ns|us|ms|s|m|h|d)")
-_NS = {
-    "ns": 1,
-    "us": 1_000,
-    "ms": 1_000_000,
-    "s": 1_000_000_000,
-    "m": 60_000_000_000,
-    "h": 3_600_000_000_000,
-    "d": 86_400_000_000_000,
+    "short": OrderFlag.SHORT_SELL,
+    "short_exempt": OrderFlag.SHORT_EXEMPT,
+    "agency": OrderFlag.AGENCY,
+    "principal": OrderFlag.PRINCIPAL,
+    "riskless_principal": OrderFlag.RISKLESS_PRINCIPAL,
+    "quote": OrderFlag.QUOTE,
 }
 
 
@@ -62,14 +57,6 @@ class _Sent(NamedTuple):
 
     member: str
     command: _MemberCommand
-
-
-def nanoseconds(text: str) -> int:
-    """A span of time: +250ms, +5m, +1h."""
-    match = _SPAN.fullmatch(text)
-    if match is None:
-        raise StatementFault(f"{text!r} is no span of time; expected one like +5m or +250ms")
-    return int(match[1]) * _NS[match[2]]
 
 
 class OrderDesk:
@@ -89,7 +76,8 @@ class OrderDesk:
         keys = words.keys
         member_id = self._parties.member_id(member)
         instrument = self._venue.instrument(symbol)
-        flags = 0
+        scale = PriceScale.of(instrument)
+        flags = scale.order_flags
         for flag in words.flags:
             flags |= _FLAGS.get(flag, 0)
         expire_ts_ns = self._venue.now_ns + nanoseconds(keys["expire"]) if "expire" in keys else 0
@@ -105,12 +93,13 @@ class OrderDesk:
             stp=number_of(StpMode, keys["stp"], "STP mode") if "stp" in keys else 0,
             flags=flags,
             order_qty=to_integer(qty, decimals),
-            price=to_integer(price, PRICE_DECIMALS) if price else 0,
+            price=to_price(price, scale) if price else 0,
             expire_ts_ns=expire_ts_ns,
             cl_ord_id=self._names.take(member_id, name),
         )
         linked = self._names.current(member_id, keys["oco"]) if "oco" in keys else ""
-        terms = order_terms(keys, decimals, linked)
+        parent = self._names.current(member_id, keys["parent"]) if "parent" in keys else ""
+        terms = order_terms(keys, decimals, scale, linked, parent)
         command = plain if terms == NO_TERMS else NewOrderWithTerms(plain, terms)
         return self._send(member, plain, command)
 
@@ -123,17 +112,19 @@ class OrderDesk:
         member_id = self._parties.member_id(member)
         orig = self._names.current(member_id, name)
         order = self._venue.engine.order_by_cl_ord_id(member_id, orig)
-        decimals = self._qty_decimals(order.order.instrument_id if order else 0)
+        view = self._venue.engine.instrument(order.order.instrument_id) if order else None
+        decimals = view.instrument.qty_decimals if view else 0
+        scale = PriceScale.of(view and view.instrument)
         keys = words.keys
         plain = ReplaceOrder(
             member_id=member_id,
             order_id=0,
             order_qty=to_integer(keys["qty"], decimals) if "qty" in keys else 0,
-            price=to_integer(keys["price"], PRICE_DECIMALS) if "price" in keys else 0,
+            price=to_price(keys["price"], scale) if "price" in keys else 0,
             cl_ord_id=self._request_id(member_id, name, words),
             orig_cl_ord_id=orig,
         )
-        terms = changed_terms(keys, decimals)
+        terms = changed_terms(keys, decimals, scale)
         command = plain if terms == NOTHING_CHANGED else ReplaceOrderWithTerms(plain, terms)
         return self._send(member, plain, command)
 
@@ -163,6 +154,7 @@ class OrderDesk:
             instrument_id=instrument_id,
             side=number_of(Side, keys["side"], "side") if "side" in keys else 0,
             cl_ord_id=self._request_id(member_id, "mass_cancel", words),
+            quotes_only=int("quotes" in words.flags),
         )
         return self._send(member, command)
 
@@ -193,12 +185,6 @@ class OrderDesk:
         if "new" in words.keys:
             return self._names.take(member_id, words.keys["new"])
         return self._names.fresh(member_id, name)
-
-    def _qty_decimals(self, instrument_id: int) -> int:
-        for view in self._venue.engine.instruments():
-            if view.instrument.instrument_id == instrument_id:
-                return view.instrument.qty_decimals
-        return 0
 
 
 def _ord_type(words: Words) -> int:

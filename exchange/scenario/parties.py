@@ -128,10 +128,12 @@ class Parties:
                 raise StatementFault(f"{name} has a session already; set this before it trades")
             self._cancel_on_disconnect[name] = _YES_NO[cancels]
         member_id = self.member_id(name)
-        if "standing" not in words.keys:
+        standing = _standing(words) if "standing" in words.keys else 0
+        lei = words.keys.get("lei", "")
+        if not standing and not lei:
             return []
         request_id = words.keys.get("request_id", self._names.fresh_request_id())
-        command = UpdateMember(member_id, _standing(words), request_id, OPERATOR)
+        command = UpdateMember(member_id, standing, request_id, OPERATOR, lei)
         return self._venue.apply(command)
 
     def set_account(self, words: Words) -> list[Event]:

@@ -16,11 +16,12 @@ from exchange.model.dark import is_dark
 from exchange.model.enums import CancelReason, OrdStatus, PegType, Phase, Side, TrailUnit
 from exchange.model.event import Event, EventKind, OrderState
 from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
 from exchange.model.reject import RejectReason
 from exchange.model.retirement import RetiredRetry
 from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.model.terms import OrderTerms
-from exchange.model.units import PRICE_DECIMALS
+from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import decimals_of, to_text
 from exchange.scenario.names import OrderNames
 from exchange.scenario.parties import Parties
@@ -84,6 +85,9 @@ _STATEMENT_OF = {
     CommandKind.UNRESTRICT: "unrestrict",
     CommandKind.SET_RISK_REFERENCE: "adv",
     CommandKind.ADJUST_CASH: "deposit",
+    CommandKind.TRANSFER: "transfer",
+    CommandKind.SET_WITHDRAWAL_HOLD: "hold",
+    CommandKind.SET_QUOTE_PROTECTION: "protect",
     CommandKind.ADJUST_POSITION: "deliver",
     CommandKind.SET_FEE_SCHEDULE: "fees",
     CommandKind.EMERGENCY_CLOSE: "emergency_close",
@@ -136,11 +140,14 @@ class Renderer:
         instrument = self.instrument(instrument_id)
         return instrument.symbol if instrument else "?"
 
-    def price(self, value: int, instrument_id: int) -> str:
+    def price(self, value: int, instrument_id: int, *, is_step: bool = False) -> str:
         """A price, with as many decimals as the tick size has."""
         instrument = self.instrument(instrument_id)
-        tick = to_text(instrument.tick_size, PRICE_DECIMALS) if instrument else "1"
-        return to_text(value, PRICE_DECIMALS, decimals_of(tick))
+        decimals, offset = PriceScale.of(instrument)
+        tick = to_text(instrument.tick_size, decimals) if instrument else "1"
+        return to_text(
+            value if is_step or not value else value - offset, decimals, decimals_of(tick)
+        )
 
     def qty(self, value: int, instrument_id: int) -> str:
         """A quantity in whole units of the instrument."""
@@ -162,12 +169,12 @@ class Renderer:
         instrument_id = order.instrument_id
         trail = f"{terms.trail}bp"
         if terms.trail_unit != TrailUnit.BASIS_POINTS:
-            trail = self.price(terms.trail, instrument_id)
+            trail = self.price(terms.trail, instrument_id, is_step=True)
         return {
             "stop": self.price(terms.stop_price, instrument_id),
             "trail": trail,
             "peg": PegType(terms.peg).name.lower() if terms.peg else "none",
-            "offset": self.price(terms.peg_offset, instrument_id),
+            "offset": self.price(terms.peg_offset, instrument_id, is_step=True),
             "cap": self.price(terms.peg_limit, instrument_id),
             "display": self.qty(terms.display_qty, instrument_id),
             "min_qty": self.qty(terms.min_qty, instrument_id),
@@ -263,6 +270,9 @@ class Renderer:
             "sell_leaves": self.qty(trade.sell.leaves_qty, instrument_id),
             "book": "dark" if is_dark(trade.buy.flags) else "lit",
         }
+        if trade.currency:
+            keys["buy_fee"] = to_text(trade.buy_fee, CASH_DECIMALS)
+            keys["sell_fee"] = to_text(trade.sell_fee, CASH_DECIMALS)
         return Words("trade", args, keys)
 
     def _left(self, word: str, order: OrderState, open_qty: int, reason: int) -> Words:

@@ -8,9 +8,9 @@ from exchange.model.corporate_action import InstrumentSplit
 from exchange.model.event import Event
 from exchange.model.risk import MarginCallStatus
 from exchange.model.risk_event import MarginCall, VariationSettled
+from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import to_text
 from exchange.scenario.parties import Parties
-from exchange.scenario.risk_desk import CASH_DECIMALS
 from exchange.scenario.statement import Words
 
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from exchange.model.event import Event
+from exchange.model.price_scale import PriceScale
+from exchange.model.quote_protection import QuoteProtection, SetQuoteProtection
 from exchange.model.risk import (
     AccountFlag,
     AccountLimits,
@@ -27,16 +29,21 @@ from exchange.model.risk_command import (
     SetFeeSchedule,
     SetMemberLimits,
 )
-from exchange.model.units import PRICE_DECIMALS
-from exchange.scenario.decimals import to_integer
+from exchange.model.transfer import (
+    OUTSIDE,
+    SetWithdrawalHold,
+    Transfer,
+    TransferLeg,
+    WithdrawalHold,
+)
+from exchange.model.units import CASH_DECIMALS
+from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames
-from exchange.scenario.order_desk import nanoseconds
 from exchange.scenario.parties import OPERATOR, Parties
 from exchange.scenario.statement import Words
 from exchange.scenario.venue import Venue
 
-CASH_DECIMALS = 18
 _REASON = "scenario"
 _TYPES = {"cash": AccountType.CASH.value, "margin": AccountType.MARGIN.value}
 _PERCENTS = {
@@ -99,9 +106,46 @@ class RiskDesk:
             raise StatementFault(f"no instrument {symbol!r} so far")
         qty = to_integer(text.removeprefix("-"), instrument.qty_decimals)
         account_id = self._parties.account_id(member, words.keys.get("account", member))
-        price = to_integer(words.keys.get("cost", "0"), PRICE_DECIMALS)
+        price = to_integer(words.keys.get("cost", "0"), instrument.price_decimals)
         terms = (account_id, instrument.instrument_id, _direction(text), qty, price)
         return self._venue.apply(AdjustPosition(*terms, self._fresh(), OPERATOR, _REASON))
+
+    def transfer(self, words: Words) -> list[Event]:
+        """`transfer FROM TO ASSET|SYMBOL AMOUNT [price=10.00] [overdraft]`."""
+        giver, taker, unit, text = words.args
+        instrument = self._venue.instrument(unit)
+        amount = to_integer(text, instrument.qty_decimals if instrument else CASH_DECIMALS)
+        price = to_price(words.keys.get("price", "0"), PriceScale.of(instrument))
+        number, currency = (instrument.instrument_id, "") if instrument else (0, unit)
+        legs = tuple(
+            TransferLeg(
+                OUTSIDE if name == "outside" else self._parties.account_id(name, name),
+                number,
+                signed,
+                price,
+                currency,
+            )
+            for name, signed in ((giver, -amount), (taker, amount))
+        )
+        overdraft = int("overdraft" in words.flags)
+        return self._venue.apply(Transfer(overdraft, legs, self._fresh(), OPERATOR, _REASON))
+
+    def hold(self, words: Words) -> list[Event]:
+        """`hold MEMBER CURRENCY AMOUNT`."""
+        member, currency, text = words.args
+        account_id = self._parties.account_id(member, words.keys.get("account", member))
+        hold = WithdrawalHold(account_id, to_integer(text, CASH_DECIMALS), currency)
+        return self._venue.apply(SetWithdrawalHold(hold, self._fresh(), OPERATOR))
+
+    def protect(self, words: Words) -> list[Event]:
+        """`protect MEMBER [window=+1s] [freeze=+5s] [trades=N] [qty=N] [net_qty=N]`."""
+        (member,) = words.args
+        protection = QuoteProtection(
+            self._parties.account_id(member, words.keys.get("account", member)),
+            *(nanoseconds(words.keys.get(key, "+0s")) for key in ("window", "freeze")),
+            *(_whole(words.keys.get(key, "0")) for key in ("trades", "qty", "net_qty")),
+        )
+        return self._venue.apply(SetQuoteProtection(protection, self._fresh(), OPERATOR))
 
     def fees(self, words: Words) -> list[Event]:
         """`fees SYMBOL|market [maker=-1bp] [taker=3bp] [auction=1bp] [tier=0]`."""

@@ -9,12 +9,12 @@ from exchange.model.enums import OrdStatus, Side
 from exchange.model.event import OrderState
 from exchange.model.instrument import Instrument
 from exchange.model.reject import RejectReason
+from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import normal, to_text
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames
 from exchange.scenario.parties import Parties
 from exchange.scenario.render import Renderer, line_of
-from exchange.scenario.risk_desk import CASH_DECIMALS
 from exchange.scenario.statement import Statement, Words
 from exchange.scenario.venue import Venue
 

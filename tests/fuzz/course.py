@@ -20,6 +20,7 @@ from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdW
 from exchange.model.risk_command import BustTrade
 from exchange.model.terms import NO_TERMS
 from tests.exchange.engine.native.whole_market import WholeMarket
+from tests.fuzz.asset_market import AssetMarket
 from tests.fuzz.steps import Check, Entry, Step
 from tests.fuzz.twins import Difference, MakeEngine, Twins
 from tests.recorder import START_NS
@@ -110,12 +111,30 @@ class Course:
             ]
 
 
+class AssetCourse(Course):
+    """A course on the market of `asset_market.py`."""
+
+    def __init__(self, seed: int, twins: Twins) -> None:
+        super().__init__(seed, twins)
+        self._assets = AssetMarket(self._chance, lambda: twins.native)
+
+    def opening(self) -> list[Step]:
+        return [Entry(START_NS, tuple(map(encode_command, self._assets.opening())))]
+
+    def entry(self) -> Entry:
+        self._assets.trades = self._market.desk.trades
+        records = [encode_command(command) for command in self._assets.commands()]
+        self._sent.extend(records)
+        retiring = self._of_retirement() if self._retires else []
+        return Entry(self._assets.now_ns, (*retiring, *records))
+
+
 def run_course(
     seed: int, commands: int = COMMANDS_A_COURSE, make: MakeEngine = build_engine
 ) -> Run:
     """Draw a course and put both engines through it, up to the first difference."""
     twins = Twins(make)
-    course = Course(seed, twins)
+    course = (AssetCourse if seed % 4 >= 2 else Course)(seed, twins)
     steps: list[Step] = []
     sent = 0
 

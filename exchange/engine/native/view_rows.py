@@ -84,6 +84,8 @@ class BalanceViewRow(msgspec.Struct, frozen=True, gc=False):
     initial_margin: int
     maintenance_margin: int
     call_deadline_ts_ns: int
+    withdrawable: int
+    withdrawal_hold: int
     currency: str
 
 
@@ -142,7 +144,8 @@ POSITION_VIEW = Layout(PositionViewRow, "account_id u32, instrument_id u32, qty 
 BALANCE_VIEW = Layout(
     BalanceViewRow,
     "cash i256, reserved i256, buying_power i256, equity i256, gross_value i256,"
-    "initial_margin i256, maintenance_margin i256, call_deadline_ts_ns u64, currency name",
+    "initial_margin i256, maintenance_margin i256, call_deadline_ts_ns u64,"
+    "withdrawable i256, withdrawal_hold i256, currency name",
 )
 HOLDING_VIEW = Layout(
     HoldingViewRow,

@@ -69,6 +69,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.cancel import cancel_order, mass_cancel
 from exchange.engine.reference.orders.idempotency import OPERATORS, fingerprint
 from exchange.engine.reference.orders.new_order import new_order, new_order_with_terms
+from exchange.engine.reference.orders.quotes import QUOTE_RULES
 from exchange.engine.reference.orders.replace import replace_order, replace_order_with_terms
 from exchange.engine.reference.orders.triggers import follow
 from exchange.engine.reference.origin import Origin
@@ -149,6 +150,7 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **DARK_RULES,
     **RECORD_RULES,
     **TRANSFER_RULES,
+    **QUOTE_RULES,
 }
 
 

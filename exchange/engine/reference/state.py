@@ -20,11 +20,13 @@ from exchange.engine.reference.book.stop_index import StopIndex
 from exchange.engine.reference.control.session_state import SessionState
 from exchange.engine.reference.control.timers import TimerKind, Timers
 from exchange.engine.reference.dark.dark_book import DarkBook
+from exchange.engine.reference.orders.bracket_book import BracketBook
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.idempotency import (
     RememberedOrder,
     RememberedRequest,
 )
+from exchange.engine.reference.orders.quote_book import QuoteBook
 from exchange.engine.reference.retirement.retired_ids import RetiredIds
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
@@ -33,7 +35,6 @@ from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.retirement import DEFAULT_WINDOW
 from exchange.model.rules_version import NEWEST_RULES, RULES_9
 from exchange.model.trading_rules import DayEnd
-from exchange.model.units import cash_scale
 
 _GTD = TimeInForce.GTD.value
 _AT_THE_CLOSE = TimeInForce.AT_THE_CLOSE.value
@@ -103,12 +104,16 @@ class Listing:
     @property
     def scale(self) -> int:
         """Cash units per price unit and base unit."""
-        return cash_scale(self.instrument.qty_decimals, self.instrument.contract_multiplier)
+        return self.instrument.cash_scale
 
     @property
     def is_future(self) -> bool:
         """Whether its trades move variation margin instead of their notional."""
         return self.instrument.asset_class == AssetClass.FUTURE
+
+    def is_expired(self, now_ns: int) -> bool:
+        """Whether trading has ended at its expiry."""
+        return 0 < self.instrument.expiry_ts_ns <= now_ns
 
     def record_print(self, price: int, qty: int) -> None:
         """Take note of a trade: the last price, and for the stops of this command."""
@@ -118,6 +123,14 @@ class Listing:
     def whole(self, side: int) -> SortedList:
         """The all-or-none orders of a side."""
         return self.whole_bids if side == _BUY else self.whole_asks
+
+
+class AssetLink(NamedTuple):
+    """How an asset is valued: by `pair` in `parent`, and so on up to `root`, which has no pair."""
+
+    root: str
+    parent: str = ""
+    pair: Listing | None = None
 
 
 def is_in_closing_call(listing: Listing) -> bool:
@@ -179,6 +192,9 @@ class State:
         self.withdrawal_holds: dict[tuple[int, str], int] = {}
         self.records: SortedDict = SortedDict()
         self.record_bytes = 0
+        self.brackets = BracketBook()
+        self.quotes = QuoteBook()
+        self.asset_links: dict[str, AssetLink] | None = None  # derived on demand
         self.reduce_only: dict[tuple[int, int], dict[int, Order]] = {}
         self.contingent: Counter[tuple[int, int]] = Counter()
         self.moved: set[tuple[int, int]] = set()
@@ -194,6 +210,7 @@ class State:
         book, dark = Book(instrument_id, self.dirty), DarkBook(instrument_id, self.dark_touched)
         listing = Listing(instrument, book, dark)
         self.listings[instrument_id] = listing
+        self.asset_links = None
         self.instrument_ids[instrument.symbol] = instrument_id
         return listing
 
@@ -242,6 +259,8 @@ class State:
             return
         key = (order.account_id, order.instrument_id)
         self.contingent[key] += 1
+        if order.flags & OrderFlag.QUOTE:
+            self.quotes.open[*key, order.side] = order
         if order.ord_type == _PEGGED:
             self.listings[order.instrument_id].pegs[order.order_id] = order
         if order.flags & _REDUCE_ONLY:
@@ -308,6 +327,7 @@ class State:
         order.last_ts_ns = self.now_ns
         self.reserve(order)
         self.open_orders.discard(order)
+        self.brackets.note(order)
         self.queue_id(order.member_id, order.cl_ord_id)
         if order.time_in_force == _GTD:
             self.timers.discard(order.expire_ts_ns, TimerKind.GOOD_TILL_DATE, order.order_id)
@@ -332,6 +352,8 @@ class State:
     def _unwatch(self, order: Order) -> None:
         key = (order.account_id, order.instrument_id)
         self.contingent[key] -= 1
+        if order.flags & OrderFlag.QUOTE:
+            del self.quotes.open[*key, order.side]
         if not self.contingent[key]:
             del self.contingent[key]
         if order.ord_type == _PEGGED:
@@ -353,6 +375,11 @@ class State:
         held.pop(instrument_id, None)
         if not held:
             del self.positions[account_id]
+
+    def order_id_of(self, member_id: int, cl_ord_id: str) -> int:
+        """The order that a recent client order id is about; 0 if there is none."""
+        known = self.remembered_orders.get((member_id, cl_ord_id))
+        return known.order_id if known else 0
 
     def knows_id(self, member_id: int, cl_ord_id: str) -> bool:
         """Whether a member has used a client order id, retired or not."""

@@ -18,7 +18,7 @@ from exchange.gateway.translate.money import cash_bound, cash_text
 from exchange.gateway.translate.orders import instrument_filter
 from exchange.model import risk
 from exchange.model.risk import AccountFlag, AccountType
-from exchange.model.units import CASH_SCALE, NS_PER_S, cash_scale
+from exchange.model.units import CASH_SCALE, NS_PER_S
 
 TIER_MAX = 0xFFFF
 _QTY_LIMITS = {
@@ -201,6 +201,8 @@ def _balance(row: BalanceView, holdings: Sequence[HoldingView], directory: Direc
         gross_value=cash_text(row.gross_value),
         initial_margin=cash_text(row.initial_margin),
         maintenance_margin=cash_text(row.maintenance_margin),
+        withdrawable=cash_text(row.withdrawable),
+        withdrawal_hold=cash_text(row.withdrawal_hold),
         realised=cash_text(sum(held.realised for held in own)),
         unrealised=cash_text(sum(held.unrealised for held in own)),
     )
@@ -211,21 +213,22 @@ def _balance(row: BalanceView, holdings: Sequence[HoldingView], directory: Direc
 
 def _holding(row: HoldingView, directory: Directory) -> pb.Holding:
     instrument = directory.instrument(row.instrument_id)
-    average_px = 0
+    average_px, cost = 0, row.cost
     if instrument is not None and row.qty:
-        scale = cash_scale(instrument.qty_decimals, instrument.contract_multiplier)
+        scale = instrument.cash_scale
+        cost -= row.qty * instrument.price_offset * scale
         average_px = row.cost // (row.qty * scale)
     return pb.Holding(
         symbol=directory.symbol(row.instrument_id),
         qty=row.qty,
-        cost=cash_text(row.cost),
+        cost=cash_text(cost),
         realised=cash_text(row.realised),
         unrealised=cash_text(row.unrealised),
         mark_px=row.mark,
         open_buy_qty=row.open_buy_qty,
         open_sell_qty=row.open_sell_qty,
         currency=_currency(row, directory),
-        market_value=cash_text(row.cost + row.unrealised),
+        market_value=cash_text(cost + row.unrealised),
         average_px=average_px,
     )
 

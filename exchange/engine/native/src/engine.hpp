@@ -200,6 +200,8 @@ class Engine {
         return draw_session(s, *s.listing(id));
       case TimerKind::DARK_HOLD:
         return cross(s, out, *s.listing(id));
+      case TimerKind::EXPIRY:
+        return expire_instrument(s, out, *s.listing(id));
       case TimerKind::MARGIN_SWEEP:
         return sweep(s, out);
       case TimerKind::LIQUIDATION:

@@ -140,10 +140,15 @@ class Queries {
     std::set<std::string> currencies;
     for (auto& [id, amount] : a->cash)
       if (amount) currencies.insert(s_.currencies[id]);
-    for (Line* l : a->lines())
-      if (is_held(*l)) currencies.insert(s_.listing(l->instrument_id)->currency);
+    for (Line* line : a->lines()) {
+      const Listing& l = s_.at(line->instrument_id);
+      if (is_held(*line)) currencies.insert({l.currency, l.is_pair ? l.base_asset : l.currency});
+    }
     for (auto& [key, deadline] : s_.calls)
       if (key.first == account_id) currencies.insert(key.second);
+    if (a->limits.account_type == AccountType::MARGIN_)
+      for (auto& currency : currencies)
+        currencies.insert(s_.currencies[root_of(s_, s_.currency_id(currency))]);
     for (auto& currency : currencies) balance(account_id, a->limits, currency);
   }
   void holdings(uint32_t account_id) {
@@ -238,20 +243,28 @@ class Queries {
     row(OrderViewRow{o->state(), 0, o->entry_ts_ns, o->last_ts_ns, o->is_waiting, o->terms()});
   }
   void balance(uint32_t account_id, const AccountLimits& limits, const std::string& currency) {
-    Worth w = appraise(s_, account_id, s_.currency_id(currency));
+    uint32_t id = s_.currency_id(currency);
+    Worth w = appraise(s_, account_id, id);
     int64_t initial_bp = margins_bp(limits).first;
-    Int256 initial, power;
+    Int256 initial, required, power;
     if (limits.account_type == AccountType::CASH_) {
       power = max(w.cash - w.reserved() - w.owed, Int256());
     } else if (limits.account_type == AccountType::MARGIN_) {
-      initial = share(w.worst, initial_bp);
-      power = floor_div(max(w.equity - w.fees - initial, Int256()) * Int256(kBasisPoints),
-                        static_cast<u128>(initial_bp));
+      Collateral whole = collateral(s_, account_id, id);
+      power = floor_div(times(max(whole.spare(limits), 0), kBasisPoints), static_cast<u128>(initial_bp));
+      if (root_of(s_, id) == id) {
+        w.equity = whole.equity;
+        w.gross = whole.gross;
+        initial = whole.initial(limits);
+        required = whole.maintenance(limits);
+      } else {
+        power = from_root(power, rate_of(s_, id));
+      }
     }
     auto call = s_.calls.find({account_id, currency});
-    row(BalanceViewRow{w.cash, w.reserved(), power, w.equity, w.gross, initial,
-                       maintenance(s_, account_id, w.gross),
-                       call == s_.calls.end() ? 0 : call->second, currency});
+    row(BalanceViewRow{w.cash, w.reserved(), power, w.equity, w.gross, initial, required,
+                       call == s_.calls.end() ? 0 : call->second, free_cash(s_, account_id, id),
+                       s_.withdrawal_hold(account_id, id), currency});
   }
 
   // Open orders up to which a page of them is found by sorting all.

@@ -12,6 +12,8 @@
 #include "risk/valuation_cache.hpp"
 #include "control/timers.hpp"
 #include "control/record_table.hpp"
+#include "orders/bracket_book.hpp"
+#include "orders/quote_book.hpp"
 #include "book/trade_log.hpp"
 #include "retirement/retired_ids.hpp"
 #include "xxh3.hpp"
@@ -38,6 +40,16 @@ struct RecentId {
 };
 
 using Key = std::pair<uint32_t, std::string>;
+
+// How an asset is valued: by `pair` in `parent`, and so on up to `root`, which has no pair.
+struct AssetLink {
+  uint32_t root, parent;
+  Listing* pair;
+};
+struct AssetLinks {
+  std::map<uint32_t, AssetLink> by_asset;
+  std::vector<uint32_t> order;  // each asset after its parent
+};
 
 struct State {
   HeadRow head;  // counters, clock and position; `node` in `node`
@@ -92,6 +104,10 @@ struct State {
   std::set<uint32_t> margin_accounts;
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   RecordTable records;
+  BracketBook brackets;
+  QuoteBook quotes;
+  std::optional<AssetLinks> asset_links;  // derived on demand
+  bool has_cross_margin = false;          // a spot pair or an option with terms was listed
 
   // Retirement (retirement/retire.hpp)
   WindowRow window{{kIdsPerMember, kHorizonS, kRecent}, 0, 0, 1, 1};
@@ -138,14 +154,17 @@ struct State {
     if (i.instrument_id != listings.size() + 1) throw Invariant("instrument ids are gapless");
     listings.push_back(std::make_unique<Listing>(i.instrument_id, levels, dirty, dark_touched));
     Listing* l = listings.back().get();
-    l->set(i);
-    l->currency_id = currency_id(l->currency);
-    instrument_ids[l->symbol] = i.instrument_id;
+    put_instrument(l, i);
     return l;
   }
   void put_instrument(Listing* l, const Instrument& i) {
+    instrument_ids.erase(l->symbol);
     l->set(i);
+    instrument_ids[l->symbol] = l->id();
     l->currency_id = currency_id(l->currency);
+    if (l->is_pair) l->base_id = currency_id(l->base_asset);
+    has_cross_margin |= l->is_pair || i.option.underlying_id;
+    asset_links.reset();
   }
   void put_member(const Member& m) {
     if (m.member_id > members.size()) members.push_back(std::make_unique<MemberEntry>());
@@ -153,6 +172,7 @@ struct State {
     if (!e) throw Invariant("member ids are gapless");
     e->name = m.name;
     e->row = m;
+    e->row.lei = e->lei = m.lei;
     e->row.name = e->name;
     member_ids[e->name] = m.member_id;
   }
@@ -205,6 +225,8 @@ struct State {
   }
   [[gnu::noinline]] void watch_contingent(Order* o) {
     ++line(o->account_id, o->instrument_id).contingent;
+    if (o->flags & OrderFlag::QUOTE_) quotes.open[{o->account_id, o->instrument_id, o->side}] = o;
+    if (o->is_suspended()) at(o).suspended.insert({o->order_id, o});
     if (o->ord_type == OrdType::PEGGED_) {
       Listing& l = at(o);
       l.is_special = true;
@@ -248,6 +270,7 @@ struct State {
     o->ord_status = static_cast<uint8_t>(status);
     o->last_ts_ns = now_ns();
     shut(o);
+    brackets.note(o);
     queue_id(o->name, o);
     if (o->time_in_force == TimeInForce::GTD_)
       timers.erase({o->extras().expire_ts_ns, TimerKind::GOOD_TILL_DATE, o->order_id});
@@ -266,6 +289,17 @@ struct State {
     change();
     reserve(o, qty, price);
     if (is_linked) [[unlikely]] count_shared(o, -1);
+  }
+  // Makes a suspended exit an ordinary order that stands nowhere yet.
+  void unsuspend(Order* o) {
+    at(o).suspended.erase({o->order_id, o});
+    o->ord_status = OrdStatus::NEW_;
+    reserve(o, 0, 0);
+  }
+  // The order that a recent client order id is about, if the engine still has it.
+  Order* order_named(uint32_t member_id, std::string_view name) {
+    const Remembered* known = name.empty() ? nullptr : names->find(member_id, name);
+    return known && known->order_id ? orders.find(known->order_id) : nullptr;
   }
   // Makes two live orders an OCO (R3.3).
   void link(Order* o, Order* other) {
@@ -310,6 +344,7 @@ struct State {
     int64_t more_qty = qty - former_qty;
     i128 more = static_cast<i128>(qty) * price - static_cast<i128>(former_qty) * former_price;
     if (!more_qty && !more) return;
+    at(o).open_qty += static_cast<uint64_t>(more_qty);
     Line& line = line_of(owner(o), o->instrument_id);
     stakes.line_changes(owner(o), line);
     Int256 value = product(more, at(o).scale64);
@@ -505,6 +540,8 @@ struct State {
   [[gnu::noinline]] void unwatch(Order* o) {
     Line& mine = line(o->account_id, o->instrument_id);
     --mine.contingent;
+    if (o->flags & OrderFlag::QUOTE_) quotes.open.erase({o->account_id, o->instrument_id, o->side});
+    if (o->is_suspended()) unsuspend(o);
     if (o->ord_type == OrdType::PEGGED_) at(o).pegs.erase({o->order_id, o});
     if (!(o->flags & OrderFlag::REDUCE_ONLY_)) return;
     reduce_only.erase({o->instrument_id, o->account_id, o->order_id, o});

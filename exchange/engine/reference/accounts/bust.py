@@ -100,7 +100,7 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
         schedule_of(state.risk, record.instrument_id, state.accounts[account_id].member_id)
         for account_id in (record.buy_account_id, record.sell_account_id)
     )
-    value = record.price * record.qty * record.scale
+    value = state.listings[record.instrument_id].instrument.traded_value(record.price, record.qty)
     record.buy_fee, record.sell_fee = trade_fees(buyer, seller, value, record.aggressor)
     book_trade(state, out, record)
     out.emit(

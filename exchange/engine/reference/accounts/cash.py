@@ -13,16 +13,17 @@ from __future__ import annotations
 from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.asset_rates import asset_links, from_root, rate_of, to_root
+from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import appraise, owes_elsewhere, position_value, share
+from exchange.engine.reference.risk.valuation import Worth, appraise, position_value
 from exchange.engine.reference.state import State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
 from exchange.model.instrument import is_currency
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import AccountType, CashDirection
+from exchange.model.risk import POSITION_MAX, AccountLimits, AccountType, CashDirection
 from exchange.model.risk_command import AdjustCash, AdjustPosition
 from exchange.model.risk_event import CashAdjusted, PositionAdjusted
-from exchange.model.rules_version import RULES_8
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX, QTY_MAX
 
 
@@ -42,10 +43,20 @@ def free_cash(state: State, account_id: int, currency: str) -> int:
     if account_type == AccountType.CASH:
         free = min(worth.cash - worth.reserved - worth.owed, worth.equity)
     elif account_type == AccountType.MARGIN and limits is not None:
-        required = share(worth.worst, limits.margins_bp()[0])
-        free = min(worth.cash, worth.equity - worth.fees - required)
+        free = _free_on_margin(state, limits, currency, worth)
     hold = state.withdrawal_holds.get((account_id, currency), 0)
     return max(min(free, worth.cash - hold), 0)
+
+
+def _free_on_margin(state: State, limits: AccountLimits, currency: str, worth: Worth) -> int:
+    whole = collateral(state, limits.account_id, currency)
+    spare = whole.spare(limits)
+    if currency not in asset_links(state):
+        return min(worth.cash, spare)
+    own, rate = min(worth.cash, worth.equity) - worth.outgoing, rate_of(state, currency)
+    if not whole.initial(limits) or (not rate and spare >= 0):
+        return own
+    return min(own, from_root(spare, rate))
 
 
 def book_cash(
@@ -61,6 +72,9 @@ def book_cash(
 
 def can_deliver(state: State, account_id: int, instrument_id: int, qty: int) -> bool:
     """Whether `qty` of a long position is neither offered for sale nor needed as collateral."""
+    instrument = state.listings[instrument_id].instrument
+    if instrument.base_asset:
+        return qty * instrument.base_scale <= free_cash(state, account_id, instrument.base_asset)
     offered = state.risk.exposures.of(account_id, instrument_id).sell_qty
     is_free = qty <= state.position(account_id, instrument_id) - offered
     return is_free and is_secured_without(state, account_id, instrument_id, qty)
@@ -80,8 +94,11 @@ def is_secured_without(state: State, account_id: int, instrument_id: int, qty: i
     value = position_value(state, account_id, instrument_id) * qty // position
     if limits.account_type == AccountType.CASH:
         return worth.cash >= 0 and worth.equity >= value
-    required = share(worth.worst - value, limits.margins_bp()[0])
-    return worth.equity - value - worth.fees >= required
+    currency = listing.instrument.currency
+    whole = collateral(state, account_id, currency)
+    if currency in asset_links(state):
+        value = to_root(value, rate_of(state, currency))
+    return whole._replace(worst=whole.worst - value).spare(limits) >= value
 
 
 def _judge_cash(state: State, command: AdjustCash) -> Verdict:
@@ -93,7 +110,7 @@ def _judge_cash(state: State, command: AdjustCash) -> Verdict:
         return refuse(R.INVALID_FIELD, "direction")
     if not 1 <= command.amount <= NOTIONAL_MAX:
         return refuse(R.INVALID_FIELD, "amount")
-    if not is_currency(command.currency, RULES_8):
+    if not is_currency(command.currency, state.rules_version):
         return refuse(R.INVALID_FIELD, "currency")
     if command.direction == CashDirection.WITHDRAWAL:
         free = free_cash(state, command.account_id, command.currency)
@@ -122,7 +139,10 @@ def _judge_position(state: State, command: AdjustPosition) -> Verdict:
         return refuse(R.INVALID_FIELD, "instrument")
     if not is_number_of(CashDirection, command.direction):
         return refuse(R.INVALID_FIELD, "direction")
-    if not 1 <= command.qty <= QTY_MAX:
+    room = POSITION_MAX
+    if command.direction == CashDirection.DEPOSIT:
+        room -= state.position(command.account_id, command.instrument_id)
+    if not 1 <= command.qty <= max(min(listing.instrument.qty_ceiling, room), QTY_MAX):
         return refuse(R.INVALID_FIELD, "qty")
     if not 0 <= command.price <= PRICE_MAX:
         return refuse(R.INVALID_FIELD, "price")
@@ -136,6 +156,20 @@ def _judge_position(state: State, command: AdjustPosition) -> Verdict:
 def _adjust_position(state: State, out: Emitter, command: AdjustPosition) -> None:
     """A delivery costs `price`; a withdrawal leaves at average cost, without a result."""
     account_id, instrument_id = command.account_id, command.instrument_id
+    instrument = state.listings[instrument_id].instrument
+    if instrument.base_asset:
+        amount = command.qty * instrument.base_scale
+        cash = AdjustCash(
+            account_id,
+            command.direction,
+            amount,
+            "",
+            command.operator,
+            instrument.base_asset,
+            command.reason,
+        )
+        _adjust_cash(state, out, cash)
+        return
     held = state.risk.holding(account_id, instrument_id)
     position = state.position(account_id, instrument_id)
     if command.direction == CashDirection.DEPOSIT:

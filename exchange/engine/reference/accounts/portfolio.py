@@ -11,9 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from exchange.engine.reference.risk.margin import maintenance
+from exchange.engine.reference.accounts.cash import free_cash
+from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_of
+from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.risk_books import Holding
-from exchange.engine.reference.risk.valuation import appraise, quoted_mark, share, unrealised_of
+from exchange.engine.reference.risk.valuation import appraise, quoted_mark, unrealised_of
 from exchange.engine.reference.snapshot.risk_sections import (
     account_limits,
     fee_schedules,
@@ -55,6 +57,9 @@ def portfolio(state: State, account_id: int) -> PortfolioView | None:
         *(state.listings[held.instrument_id].instrument.currency for held in holdings),
         *(currency for owner, currency in state.risk.calls if owner == account_id),
     }
+    currencies |= {state.listings[x.instrument_id].instrument.base_asset for x in holdings} - {""}
+    if limits.account_type == AccountType.MARGIN:
+        currencies |= {root_of(state, currency) for currency in currencies}
     return PortfolioView(
         account_id,
         limits,
@@ -98,22 +103,30 @@ def _balance(state: State, limits: AccountLimits, currency: str) -> BalanceView:
     worth = appraise(state, account_id, currency)
     initial_bp, _ = limits.margins_bp()
     call = state.risk.calls.get((account_id, currency))
-    reserved, initial, power = worth.reserved, 0, 0
+    reserved, equity, gross = worth.reserved, worth.equity, worth.gross
+    initial = required = power = 0
     if limits.account_type == AccountType.CASH:
         power = max(worth.cash - reserved - worth.owed, 0)
     elif limits.account_type == AccountType.MARGIN:
-        initial = share(worth.worst, initial_bp)
-        power = max(worth.equity - worth.fees - initial, 0) * BASIS_POINTS // initial_bp
+        whole = collateral(state, account_id, currency)
+        power = max(whole.spare(limits), 0) * BASIS_POINTS // initial_bp
+        if root_of(state, currency) == currency:
+            equity, gross = whole.equity, whole.gross
+            initial, required = whole.initial(limits), whole.maintenance(limits)
+        else:
+            power = from_root(power, rate_of(state, currency))
     return BalanceView(
         currency,
         worth.cash,
         reserved,
         power,
-        worth.equity,
-        worth.gross,
+        equity,
+        gross,
         initial,
-        maintenance(state, account_id, worth),
+        required,
         call.deadline_ts_ns if call else 0,
+        free_cash(state, account_id, currency),
+        state.withdrawal_holds.get((account_id, currency), 0),
     )
 
 

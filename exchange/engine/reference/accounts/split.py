@@ -56,6 +56,8 @@ def _judge(state: State, command: SplitInstrument) -> Verdict:
         return refuse(R.REASON_REQUIRED)
     if listing.instrument.asset_class not in _SPLIT:
         return refuse(R.SPLIT_NOT_ALLOWED, "asset_class")
+    if listing.instrument.base_asset:
+        return refuse(R.SPLIT_NOT_ALLOWED, "base_asset")
     if listing.phase != Phase.CLOSED:
         return refuse(R.WRONG_PHASE, listing.instrument.symbol)
     for price in (listing.instrument.reference_price, listing.last_price):

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import msgspec
+
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
@@ -20,6 +22,7 @@ from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.dark import is_dark
 from exchange.model.enums import AssetClass
+from exchange.model.event import Trade
 from exchange.model.risk_event import PositionAdjusted, TradeFees, VariationSettled
 from exchange.model.rules_version import RULES_9
 from exchange.model.trade_record import DARK_TRADE, TradeRecord
@@ -39,14 +42,14 @@ class Execution(NamedTuple):
 
 
 def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -> None:
-    """Book a trade, right after its Trade event; both orders are as they are after it.
+    """Publish and book a trade; both orders are as they are after it.
 
     Emits VariationSettled where a future is closed, and TradeFees where there are any.
     """
     trade_id, price, qty, aggressor, buy, sell = execution
     instrument, risk = listing.instrument, state.risk
     scale = listing.scale
-    value = price * qty * scale
+    value = instrument.traded_value(price, qty)
     record = TradeRecord(
         trade_id=trade_id,
         instrument_id=instrument.instrument_id,
@@ -74,7 +77,16 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         seller = schedule_of(risk, instrument.instrument_id, sell.member_id)
         record.buy_fee, record.sell_fee = trade_fees(buyer, seller, value, aggressor)
     risk.trades[trade_id] = record
-    count_day_trades(state, record)
+    event = Trade(
+        trade_id, instrument.instrument_id, price, qty, aggressor, buy.state(), sell.state()
+    )
+    if (record.buy_fee or record.sell_fee) and state.rules_version >= RULES_9:
+        event = msgspec.structs.replace(
+            event, buy_fee=record.buy_fee, sell_fee=record.sell_fee, currency=record.currency
+        )
+    out.emit(event)
+    if not instrument.base_asset:
+        count_day_trades(state, record)
     book_trade(state, out, record)
     if record.buy_fee or record.sell_fee:
         out.emit(
@@ -95,8 +107,9 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
 def book_trade(state: State, out: Emitter, record: TradeRecord) -> None:
     """Move positions, cost and cash as `record` says, and note the results in it."""
     value = record.price * record.qty * record.scale
-    record.buy_realised = _take(state, record, record.buy_account_id, record.qty, value)
-    record.sell_realised = _take(state, record, record.sell_account_id, -record.qty, -value)
+    if not _move_base_asset(state, record, 1):
+        record.buy_realised = _take(state, record, record.buy_account_id, record.qty, value)
+        record.sell_realised = _take(state, record, record.sell_account_id, -record.qty, -value)
     risk, currency = state.risk, record.currency
     if record.is_future:
         pay_variation(state, out, record, record.buy_account_id, record.buy_realised)
@@ -115,8 +128,9 @@ def unbook_trade(state: State, out: Emitter, record: TradeRecord) -> None:
     """
     value = record.price * record.qty * record.scale
     realised = (record.buy_realised, record.sell_realised)
-    _give_back(state, out, record, record.buy_account_id, (-record.qty, -value, realised[0]))
-    _give_back(state, out, record, record.sell_account_id, (record.qty, value, realised[1]))
+    if not _move_base_asset(state, record, -1):
+        _give_back(state, out, record, record.buy_account_id, (-record.qty, -value, realised[0]))
+        _give_back(state, out, record, record.sell_account_id, (record.qty, value, realised[1]))
     if not record.is_future:
         state.risk.add_cash(record.buy_account_id, record.currency, value)
         state.risk.add_cash(record.sell_account_id, record.currency, -value)
@@ -177,6 +191,17 @@ def close_out(held: Holding, position: int, qty: int, value: int) -> int:
     held.cost += value + realised
     held.realised += realised
     return realised
+
+
+def _move_base_asset(state: State, record: TradeRecord, sign: int) -> bool:
+    """Deliver (1) or return (-1) the base asset of a spot pair; False if it is no pair."""
+    instrument = state.listings[record.instrument_id].instrument
+    if not instrument.base_asset:
+        return False
+    amount = sign * record.qty * instrument.base_scale
+    state.risk.add_cash(record.buy_account_id, instrument.base_asset, amount)
+    state.risk.add_cash(record.sell_account_id, instrument.base_asset, -amount)
+    return True
 
 
 def _take(state: State, record: TradeRecord, account_id: int, qty: int, value: int) -> int:

@@ -63,7 +63,7 @@ def _fault(leg: TransferLeg, listing: Listing | None) -> str:
         if not 1 <= abs(leg.amount) <= NOTIONAL_MAX:
             return "amount"
         return "price" if leg.price else ""
-    if leg.currency:
+    if leg.currency or listing.instrument.base_asset:
         return "asset"
     if not 1 <= abs(leg.amount) <= POSITION_MAX:
         return "qty"

@@ -17,6 +17,8 @@ of the two executes and the difference is the surplus. A market order that its c
    the lowest ask. Without a reference price the rules before decide, and where there is no limit
    either, nothing executes.
 
+From rules version 9 on, the reference price wins wherever it executes as much without a surplus.
+
 No order that comes in pays more than the upper end of the static band, or sells below the lower one
 (R7.1), and what rests since the band was elsewhere moves no price out of it: market orders count
 inside the band only, and a price outside becomes the last tick inside, if as much executes there.
@@ -80,6 +82,8 @@ def find_uncross(
     market: Callable[[int], tuple[int, int]],
     reference_price: int,
     band: Band = NO_BAND,
+    *,
+    on_tick_table: Callable[[int, int], int] | None = None,
 ) -> Uncross:
     """The uncross of a book (rules in the module docstring).
 
@@ -89,9 +93,11 @@ def find_uncross(
         market: quantity of market orders to buy and to sell that may execute at a price.
         reference_price: for ties and for market orders alone; 0 = there is none.
         band: the static band.
+        on_tick_table: the instrument's; None applies rules version 8.
     """
+    rounded = on_tick_table or (lambda price, _side: price)
     if reference_price:
-        reference_price = band.nearest(reference_price, bids.tick_size)
+        reference_price = rounded(band.nearest(reference_price, bids.tick_size), _BUY)
 
     def of_market(price: int) -> tuple[int, int]:
         buys, sells = market(price)
@@ -110,7 +116,12 @@ def find_uncross(
         best = _choose([c for c in candidates if c.volume == volume], reference_price)
     else:
         return Uncross()
-    inside = at(band.nearest(best.price, bids.tick_size))
+    if on_tick_table and (on_tick := reference_price // bids.tick_size * bids.tick_size):
+        even = at(on_tick)
+        best = even if even.volume >= best.volume and not even.surplus else best
+    end = band.nearest(best.price, bids.tick_size)
+    on_table = rounded(end, _BUY if end < best.price else _SELL)
+    inside = at(on_table if band.holds(on_table) else end)
     best = inside if inside.volume >= best.volume else best
     side = 0 if not best.surplus else _BUY if best.surplus > 0 else _SELL
     return Uncross(best.price, best.volume, side, abs(best.surplus))

@@ -25,6 +25,7 @@ from exchange.engine.reference.risk.valuation import mark_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.auction_event import AuctionExtended, Indicative
 from exchange.model.enums import Phase
+from exchange.model.rules_version import RULES_9
 
 
 def begin_call(
@@ -83,6 +84,7 @@ def indicated(state: State, listing: Listing) -> Uncross:
         lambda price: (bids.market_within(price), asks.market_within(price)),
         mark_of(listing),
         listing.instrument.band(),
+        on_tick_table=listing.instrument.on_tick_table if state.rules_version >= RULES_9 else None,
     )
     _gather(listing, idle, 1)
     return found

@@ -20,13 +20,14 @@ from exchange.engine.reference.book.availability import (
     is_in_reach,
 )
 from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.pro_rata import share_level
 from exchange.engine.reference.book.self_trade import is_prevented, prevent_self_trade
 from exchange.engine.reference.book.trade import Print, execute
 from exchange.engine.reference.control.bands import interrupts
 from exchange.engine.reference.control.breaker import watch_decline
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import OrderFlag, Phase, Side, TimeInForce
+from exchange.model.enums import Allocation, OrderFlag, Phase, Side, TimeInForce
 
 _BUY = Side.BUY.value
 _CONTINUOUS = Phase.CONTINUOUS.value
@@ -49,7 +50,8 @@ def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None
     opposite = listing.book.opposite(incoming.side)
     bound, buying = bound_of(listing, incoming), incoming.side == _BUY
     approach = approach_of(state, listing, incoming.side, bound)
-    lowest = 0
+    is_pro_rata = listing.instrument.allocation == Allocation.PRO_RATA
+    lowest = shared_price = 0
     while incoming.leaves_qty:
         resting = opposite.next_resting(incoming.leaves_qty, approach.admits)
         if resting is None or not is_in_reach(incoming.side, bound, resting.price):
@@ -58,11 +60,25 @@ def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None
             prevent_self_trade(state, out, incoming, resting)
             continue
         price = approach.price_of(resting)
-        if interrupts(state, out, listing, price):
+        qty = (
+            _affordable_qty(listing, incoming, resting, price)
+            if incoming.budget
+            else incoming.leaves_qty
+        )
+        if not qty or interrupts(state, out, listing, price):
             break
-        qty = min(incoming.leaves_qty, resting.meets_qty())
-        buy, sell = (incoming, resting) if buying else (resting, incoming)
-        execute(state, out, Print(buy, sell, price, qty, incoming.side))
         lowest = min(lowest or price, price)
+        if is_pro_rata and resting.price != shared_price:
+            shared_price = resting.price
+            if share_level(state, out, incoming, opposite.levels[shared_price], qty):
+                continue
+        buy, sell = (incoming, resting) if buying else (resting, incoming)
+        execute(state, out, Print(buy, sell, price, min(qty, resting.meets_qty()), incoming.side))
     if lowest:
         watch_decline(state, out, listing, lowest)
+
+
+def _affordable_qty(listing: Listing, incoming: Order, resting: Order, price: int) -> int:
+    lot = listing.instrument.lot_size
+    qty = min(incoming.leaves_qty, (incoming.budget - incoming.cum_notional) // price // lot * lot)
+    return 0 if resting.flags & _ALL_OR_NONE and qty < resting.leaves_qty else qty

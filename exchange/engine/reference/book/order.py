@@ -17,6 +17,7 @@ from exchange.model.terms import NO_TERMS, OrderTerms
 
 _PARTIALLY_FILLED = OrdStatus.PARTIALLY_FILLED.value
 _FILLED = OrdStatus.FILLED.value
+_SUSPENDED = OrdStatus.SUSPENDED.value
 _DARK_FLAGS = OrderFlag.HIDDEN.value | OrderFlag.ALL_OR_NONE.value | OrderFlag.DARK_BOOK.value
 _ALL_OR_NONE = OrderFlag.ALL_OR_NONE.value
 _MIDPOINT = PegType.MIDPOINT.value
@@ -40,6 +41,9 @@ class Order(msgspec.Struct, gc=False, eq=False):
             the market goes (R8.7).
         is_day_trade: whether an execution of today made a day trade of it (`day_trades.py`).
         held_qty, held_value: what is reserved for it now (`exposure.py`).
+        budget: the most that `cum_notional` of a market buy may reach, 0 = no limit. An order with
+            a budget never rests.
+        parent_id: the entry whose fills this bracket exit still follows, else 0.
     """
 
     order_id: int
@@ -72,6 +76,13 @@ class Order(msgspec.Struct, gc=False, eq=False):
     is_day_trade: bool = False
     held_qty: int = 0
     held_value: int = 0
+    budget: int = 0
+    parent_id: int = 0
+
+    @property
+    def is_suspended(self) -> bool:
+        """Whether it is a bracket exit whose entry has not executed yet."""
+        return self.ord_status == _SUSPENDED
 
     def is_dark(self) -> bool:
         """Whether it is not displayed: hidden, all-or-none, midpoint peg, or in the dark book."""

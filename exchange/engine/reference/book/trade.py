@@ -19,14 +19,15 @@ from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.state import Listing, State
 from exchange.model.dark import is_dark
-from exchange.model.enums import CancelReason, OrdStatus
-from exchange.model.event import Trade
+from exchange.model.enums import CancelReason, OrderFlag, OrdStatus
+from exchange.model.event import Restated
 
 NO_AGGRESSOR = 0
 """`Trade.aggressor` where nobody comes in and all orders are there: in an auction, and between
 dark orders that rest."""
 
 _FILLED = OrdStatus.FILLED.value
+_QUOTE = OrderFlag.QUOTE.value
 
 
 class Print(NamedTuple):
@@ -50,11 +51,7 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
     incoming, resting = (sell, buy) if sell.side == aggressor else (buy, sell)
     linked_ids = (incoming.linked_id, resting.linked_id)
     for order in (resting, incoming):
-        if order.is_resting and is_dark(order.flags):
-            listing.dark.lower(order, qty)
-        elif order.is_resting:
-            listing.book.execute(order, qty)
-        order.fill(price, qty, state.now_ns)
+        _fill(state, listing, order, price, qty)
     for order in (resting, incoming):
         if not order.leaves_qty:
             state.leave(order, _FILLED)
@@ -65,14 +62,33 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
         least_qty = listing.session.rules.min_closing_qty
         note_late_trade(listing.session.late, state.now_ns, trade_id, (price, qty), least_qty)
         _trail(state, listing, price)
-    out.emit(Trade(trade_id, instrument_id, price, qty, aggressor, buy.state(), sell.state()))
     settle(state, out, listing, Execution(trade_id, price, qty, aggressor, buy, sell))
-    for linked_id in linked_ids:
+    for order, linked_id in zip((incoming, resting), linked_ids, strict=True):
         if linked_id and state.orders[linked_id].leaves_qty:
-            cancel(state, out, state.orders[linked_id], CancelReason.LINKED_ORDER_EXECUTED)
+            _follow_link(state, out, order, state.orders[linked_id], qty)
     if state.reduce_only:
         trim(state, out, buy.account_id, instrument_id)
         trim(state, out, sell.account_id, instrument_id)
+
+
+def _fill(state: State, listing: Listing, order: Order, price: int, qty: int) -> None:
+    if order.is_resting and is_dark(order.flags):
+        listing.dark.lower(order, qty)
+    elif order.is_resting:
+        listing.book.execute(order, qty)
+    order.fill(price, qty, state.now_ns)
+    state.brackets.note(order, qty)
+    if order.flags & _QUOTE:
+        state.quotes.count(order, qty, state.now_ns)
+
+
+def _follow_link(state: State, out: Emitter, executed: Order, other: Order, qty: int) -> None:
+    """Cancel the other order of an OCO. The other exit of a bracket shrinks instead."""
+    if executed.terms.parent_cl_ord_id and executed.leaves_qty and other.leaves_qty > qty:
+        state.lower(other, qty)
+        out.emit(Restated(CancelReason.BRACKET.value, other.state()))
+    else:
+        cancel(state, out, other, CancelReason.LINKED_ORDER_EXECUTED)
 
 
 def _trail(state: State, listing: Listing, price: int) -> None:

@@ -12,6 +12,8 @@ lowest of its trades, after an uncross, and at a new index value.
 
 from __future__ import annotations
 
+import itertools
+
 from exchange.engine.reference.control.phase_change import BY_ENGINE, forget_reopening, move
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.timers import TimerKind, later
@@ -19,9 +21,13 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
 from exchange.model.auction_event import BreakerTripped
 from exchange.model.enums import BreakerScope, HaltScope, InstrumentStatus, Phase
+from exchange.model.rules_version import RULES_9
 from exchange.model.trading_rules import BREAKER_LEVELS
+from exchange.model.units import NS_PER_S
 
 _NONE = BreakerScope.NONE.value
+BREAK_MAX_NS = 4 * 3_600 * NS_PER_S
+"""A scheduled CLOSED that lasts no longer is a midday break, not the close."""
 _AFTER_CONTINUOUS = frozenset({Phase.CLOSING_AUCTION.value, Phase.POST_CLOSE.value})
 
 
@@ -52,6 +58,16 @@ def _is_after_cutoff(state: State, listing: Listing) -> bool:
     session = listing.session
     if listing.phase in _AFTER_CONTINUOUS:
         return True
+    if state.rules_version >= RULES_9:
+        for step, following in itertools.zip_longest(
+            session.schedule, itertools.islice(session.schedule, 1, None)
+        ):
+            if state.now_ns < step.ts_ns - session.rules.breaker_cutoff_ns:
+                break
+            is_break = following is not None and following.ts_ns - step.ts_ns <= BREAK_MAX_NS
+            if step.phase in _AFTER_CONTINUOUS or (step.phase == Phase.CLOSED and not is_break):
+                return True
+        return False
     if listing.phase != Phase.CONTINUOUS or not session.schedule:
         return False
     return state.now_ns >= session.schedule[0].ts_ns - session.rules.breaker_cutoff_ns

@@ -17,6 +17,8 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State, is_in_closing_call
 from exchange.model.enums import Phase, TimeInForce
 from exchange.model.event import PhaseChanged
+from exchange.model.rules_version import RULES_9
+from exchange.model.trading_rules import BREAKER_LEVELS
 
 BY_ENGINE = ""
 """Operator of a phase change that nobody asked for: bands, breaker, the end of a timed call."""
@@ -45,10 +47,21 @@ def move(state: State, out: Emitter, listing: Listing, phase: Phase, why: Why) -
     elif previous != Phase.HALTED:
         session.halted_from = previous
     listing.phase = phase.value
+    _note_close(state, listing, phase)
+    if phase == Phase.CONTINUOUS and state.brackets.exits:
+        for order in state.open_orders.by_instrument.get(instrument_id, {}).values():
+            state.brackets.note(order)
     if Phase.CONTINUOUS in (phase, previous):
         begin_crossings(state, listing)
     _park_or_gather(state, out, listing, was_closing=was_closing)
     out.emit_last(PhaseChanged(instrument_id, phase.value, previous, *why))
+
+
+def _note_close(state: State, listing: Listing, phase: int) -> None:
+    """R7.3: once the close has begun, breaker levels 1 and 2 are spent for the day."""
+    is_close = phase in {Phase.CLOSING_AUCTION, Phase.POST_CLOSE}
+    if is_close and state.rules_version >= RULES_9 and listing.session.rules.breaker_cutoff_ns:
+        listing.session.levels_tripped |= (1 << BREAKER_LEVELS) - 1
 
 
 def forget_reopening(state: State, listing: Listing) -> None:
@@ -65,6 +78,7 @@ def lead_to(state: State, out: Emitter, listing: Listing, phase: int) -> None:
     """Let the reopening of a halted instrument lead to another phase."""
     was_closing = is_in_closing_call(listing)
     listing.session.halted_from = phase
+    _note_close(state, listing, phase)
     _park_or_gather(state, out, listing, was_closing=was_closing)
 
 

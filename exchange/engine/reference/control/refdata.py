@@ -20,6 +20,12 @@ from exchange.engine.reference.accounts.trade_booking import settle_finally
 from exchange.engine.reference.auctions.call_end import final_price, publish_closing_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_terms import (
+    apply_terms,
+    outdated_orders,
+    schedule_expiry,
+    terms_fault,
+)
 from exchange.engine.reference.control.phase_change import move
 from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.emitter import Emitter
@@ -44,7 +50,9 @@ from exchange.model.enums import (
     is_number_of,
 )
 from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
+from exchange.model.identifiers import is_lei
 from exchange.model.instrument import (
+    ALL_FIELDS,
     BASIC_FIELDS,
     NAME_PATTERN,
     Account,
@@ -54,17 +62,18 @@ from exchange.model.instrument import (
     masked,
 )
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_8
+from exchange.model.rules_version import RULES_9
 
 _REFERENCE_PRICE = mask_of(["reference_price"])
+_SYMBOL = mask_of(["symbol"])
 _AFTER_TRADING = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
 _FIXED_WITH_POSITIONS = ("asset_class", "currency", "qty_decimals", "contract_multiplier")
-_FIXED_WITH_OPEN_ORDERS = ("tick_size", "lot_size", *_FIXED_WITH_POSITIONS)
+_FIXED_WITH_OPEN_ORDERS = ("lot_size", *_FIXED_WITH_POSITIONS)
 
 
 def _judge_create_instrument(state: State, command: CreateInstrument) -> Verdict:
     instrument = command.instrument
-    fault = instrument.fault(RULES_8)
+    fault = instrument.fault(state.rules_version) or terms_fault(state, instrument, None)
     if fault:
         return refuse(R.INVALID_SYMBOL if fault == "symbol" else R.INVALID_FIELD, fault)
     if instrument.status != InstrumentStatus.ACTIVE:
@@ -76,7 +85,10 @@ def _judge_create_instrument(state: State, command: CreateInstrument) -> Verdict
 
 def _create_instrument(state: State, out: Emitter, command: CreateInstrument) -> None:
     state.last_instrument_id += 1
-    instrument = msgspec.structs.replace(command.instrument, instrument_id=state.last_instrument_id)
+    instrument = msgspec.structs.replace(
+        command.instrument, instrument_id=state.last_instrument_id, converted_at_trade_id=0
+    )
+    schedule_expiry(state, instrument)
     state.add_listing(instrument)
     out.emit(InstrumentChanged(1, instrument))
 
@@ -89,22 +101,35 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
     former = listing.instrument
     if former.status == InstrumentStatus.RETIRED:
         return refuse(R.INSTRUMENT_RETIRED, former.symbol)
-    if not 1 <= command.mask <= BASIC_FIELDS:
+    is_rules_9 = state.rules_version >= RULES_9
+    if not 1 <= command.mask <= (ALL_FIELDS if is_rules_9 else BASIC_FIELDS):
         return refuse(R.INVALID_FIELD, "mask")
     instrument = masked(former, command.instrument, command.mask)
     if instrument.symbol != former.symbol:
-        return refuse(R.INVALID_FIELD, "symbol")
-    fault = instrument.fault(RULES_8)
+        if not is_rules_9 or command.mask != _SYMBOL:
+            return refuse(R.INVALID_FIELD, "symbol")
+        if instrument.symbol in state.instrument_ids:
+            return refuse(R.SYMBOL_EXISTS, instrument.symbol)
+    fault = instrument.fault(state.rules_version) or terms_fault(state, instrument, former)
     if fault:
         return refuse(R.INVALID_FIELD, fault)
     if instrument == former and not _names_closing_price(listing, command):
         return refuse(R.NO_CHANGE)
+    return _judge_holders(state, listing, instrument)
+
+
+def _judge_holders(state: State, listing: Listing, instrument: Instrument) -> Verdict:
+    """Refuse a change that positions or open orders stand in the way of."""
+    former, instrument_id = listing.instrument, instrument.instrument_id
     if any(instrument_id in held for held in state.positions.values()):
-        if changed := _changes_units(instrument, former):
+        changed = _changes_units(instrument, former)
+        if changed and not (changed == "contract_multiplier" and former.option.underlying_id):
             return refuse(R.POSITIONS_EXIST, changed)
         if _ends_future(instrument) and not (listing.last_price or instrument.reference_price):
             return refuse(R.POSITIONS_EXIST, "reference_price")
     if state.open_orders.has_any(instrument_id):
+        if instrument.tick_size != former.tick_size and state.rules_version < RULES_9:
+            return refuse(R.OPEN_ORDERS_EXIST, "tick_size")
         for field in _FIXED_WITH_OPEN_ORDERS:
             if getattr(instrument, field) != getattr(former, field):
                 return refuse(R.OPEN_ORDERS_EXIST, field)
@@ -145,32 +170,38 @@ def _ended_by_update(state: State, command: UpdateInstrument) -> list[Order]:
     instrument_id = command.instrument.instrument_id
     former = state.listings[instrument_id].instrument
     now = masked(former, command.instrument, command.mask)
-    retires = now.status == InstrumentStatus.RETIRED
-    return state.open_orders.select(instrument_id=instrument_id) if retires else []
+    if now.status == InstrumentStatus.RETIRED:
+        return state.open_orders.select(instrument_id=instrument_id)
+    return outdated_orders(state, now, former)
 
 
 def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) -> None:
     """Take the new terms; retiring cancels what is open and closes the instrument for good."""
     listing = state.listings[command.instrument.instrument_id]
     former = listing.instrument
-    ended = _ended_by_update(state, command)
     is_closing_price = _names_closing_price(listing, command)
     if is_closing_price:
         listing.session.has_traded = False
         listing.session.auction_close = 0
         listing.session.late.clear()
-    instrument = listing.instrument = masked(former, command.instrument, command.mask)
-    if _changes_units(instrument, former):
+    instrument = masked(former, command.instrument, command.mask)
+    converts = instrument.base_asset != former.base_asset
+    if converts:
+        instrument = msgspec.structs.replace(instrument, converted_at_trade_id=state.last_trade_id)
+    listing.instrument = instrument
+    if converts or _changes_units(instrument, former):
         state.risk.finish_trades(instrument.instrument_id)
     if instrument.reference_price != former.reference_price and not listing.session.has_traded:
         listing.session.trail.clear()
         listing.session.dynamic_base = 0
     out.emit(InstrumentChanged(0, instrument))
+    apply_terms(state, out, listing, former, command.operator)
     if is_closing_price:
         publish_closing_price(out, listing)
     state.calls_touched.add(instrument.instrument_id)
     why = (command.operator, "retired")
     if instrument.status == InstrumentStatus.RETIRED:
+        ended = state.open_orders.select(instrument_id=instrument.instrument_id)
         cancel_all(state, out, ended, CancelReason.INSTRUMENT_RETIRED)
         drop_schedule(state, listing)
         if listing.phase != Phase.CLOSED:
@@ -184,6 +215,8 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
 def _judge_create_member(state: State, command: CreateMember) -> Verdict:
     if not NAME_PATTERN.fullmatch(command.name):
         return refuse(R.INVALID_NAME, "name")
+    if command.lei and not is_lei(command.lei):
+        return refuse(R.INVALID_FIELD, "lei")
     if command.name in state.member_ids:
         return refuse(R.NAME_EXISTS, command.name)
     verdict = _next_id(state.last_account_id, "accounts")
@@ -193,7 +226,7 @@ def _judge_create_member(state: State, command: CreateMember) -> Verdict:
 def _create_member(state: State, out: Emitter, command: CreateMember) -> None:
     """Add the member, and one account of the same name."""
     state.last_member_id += 1
-    member = Member(state.last_member_id, command.name)
+    member = Member(state.last_member_id, command.name, lei=command.lei)
     state.put_member(member)
     out.emit(MemberChanged(1, member))
     _add_account(state, out, member.member_id, command.name)
@@ -203,12 +236,19 @@ def _judge_update_member(state: State, command: UpdateMember) -> Verdict:
     member = state.members.get(command.member_id)
     if member is None:
         return refuse(R.UNKNOWN_MEMBER)
-    return _judge_standing(member.standing, command.standing, member.member_id)
+    if not command.lei:
+        return _judge_standing(member.standing, command.standing, member.member_id)
+    if not is_lei(command.lei):
+        return refuse(R.INVALID_FIELD, "lei")
+    former = member.standing if command.lei == member.lei else 0
+    return _judge_standing(former, command.standing or member.standing, member.member_id)
 
 
 def _update_member(state: State, out: Emitter, command: UpdateMember) -> None:
     former = state.members[command.member_id]
-    member = msgspec.structs.replace(former, standing=command.standing)
+    member = msgspec.structs.replace(
+        former, standing=command.standing or former.standing, lei=command.lei or former.lei
+    )
     state.put_member(member)
     out.emit(MemberChanged(0, member))
 

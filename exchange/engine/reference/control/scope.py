@@ -17,6 +17,7 @@ def in_scope(state: State, instrument_id: int, asset_class: int) -> list[Listing
         for listing in state.listings.values()
         if asset_class in (0, listing.instrument.asset_class)
         and listing.instrument.status != InstrumentStatus.RETIRED
+        and not listing.is_expired(state.now_ns)
     ]
 
 
@@ -34,4 +35,6 @@ def refuse_listing(state: State, instrument_id: int) -> Verdict:
         return refuse(R.UNKNOWN_SYMBOL)
     if listing.instrument.status == InstrumentStatus.RETIRED:
         return refuse(R.INSTRUMENT_RETIRED, listing.instrument.symbol)
+    if listing.is_expired(state.now_ns):
+        return refuse(R.INSTRUMENT_EXPIRED, listing.instrument.symbol)
     return Verdict(target_id=instrument_id)

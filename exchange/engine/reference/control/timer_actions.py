@@ -7,6 +7,7 @@ from collections.abc import Callable
 from exchange.engine.reference.auctions.call_end import end_call
 from exchange.engine.reference.auctions.calls import draw_random_end
 from exchange.engine.reference.control.halts import end_breaker_halt
+from exchange.engine.reference.control.instrument_terms import expire_instrument
 from exchange.engine.reference.control.schedule import take_day_end, take_step
 from exchange.engine.reference.control.timers import Timer, TimerKind
 from exchange.engine.reference.dark.dark_agenda import draw_session
@@ -67,4 +68,5 @@ _WHEN_DUE: dict[int, Callable[[State, Emitter, int], None]] = {
     TimerKind.LIQUIDATION: liquidate,
     TimerKind.DARK_CROSS: _draw_session,
     TimerKind.DARK_HOLD: _cross,
+    TimerKind.EXPIRY: expire_instrument,
 }

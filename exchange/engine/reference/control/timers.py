@@ -26,6 +26,8 @@ class TimerKind(IntEnum):
     DARK_CROSS = 30
     DARK_HOLD = 31
 
+    EXPIRY = 40
+
 
 TIMER_MAX_NS = (1 << 64) - 1
 

@@ -16,7 +16,7 @@ from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, ReplaceOrder
-from exchange.model.enums import CancelReason, Side, is_number_of
+from exchange.model.enums import CancelReason, OrderFlag, Side, is_number_of
 from exchange.model.event import CancelRejected, EventKind, MassCanceled
 from exchange.model.reject import RejectReason as R
 
@@ -128,6 +128,8 @@ def mass_cancel(state: State, out: Emitter, command: MassCancel, origin: Origin)
     orders = state.open_orders.select(
         member_id=member_id, account_id=account_id, instrument_id=instrument_id, side=side
     )
+    if command.quotes_only:
+        orders = [order for order in orders if order.flags & OrderFlag.QUOTE]
     out.emit(MassCanceled(member_id, account_id, instrument_id, side, len(orders), cl_ord_id))
     cancel_all(state, out, orders, CancelReason.MASS_CANCEL)
 

@@ -26,11 +26,11 @@ CONTINGENT_MAX = 100
 such limits: MAX_NUM_ALGO_ORDERS of Binance, 10 conditional orders at Bybit.)"""
 
 _PLAIN_TYPES = frozenset({OrdType.LIMIT.value, OrdType.MARKET.value, OrdType.MARKET_TO_LIMIT.value})
-_FLAGS = OrderFlag.ALL_OR_NONE.value | OrderFlag.REDUCE_ONLY.value
+_FLAGS = OrderFlag.ALL_OR_NONE.value | OrderFlag.REDUCE_ONLY.value | OrderFlag.QUOTE.value
 
 
 def is_contingent(ord_type: int, flags: int, terms: OrderTerms) -> bool:
     """Whether an order of these terms is one, for as long as it lives."""
     if ord_type not in _PLAIN_TYPES or flags & _FLAGS:
         return True
-    return bool(terms.min_qty or terms.oco_cl_ord_id)
+    return bool(terms.min_qty or terms.oco_cl_ord_id or terms.parent_cl_ord_id)

@@ -81,7 +81,7 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
         if order.order_qty == entered_qty:
             order.price = 0  # no report has told its limit: it takes the price of the auction
         converts = False
-    never_rests = order.time_in_force == _IOC or not (order.price or waits)
+    never_rests = order.time_in_force == _IOC or order.budget or not (order.price or waits)
     if never_rests or (converts and not order.cum_qty):
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
     else:
@@ -104,6 +104,7 @@ def price_beside(listing: Listing, side: int, taken: int) -> int:
     """The tick nearest to a price that does not take it; 0 if no valid price is left."""
     tick = listing.instrument.tick_size
     price = (taken - 1) // tick * tick if side == _BUY else (taken // tick + 1) * tick
+    price = listing.instrument.on_tick_table(price, side)
     return price if listing.instrument.band().holds(price) else 0
 
 

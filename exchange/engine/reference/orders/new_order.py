@@ -11,7 +11,10 @@ from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order, order_state
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.brackets import suspend_exit
 from exchange.engine.reference.orders.incoming import enter
+from exchange.engine.reference.orders.market_cost import affordable_cost, sized_by_cash
+from exchange.engine.reference.orders.quotes import withdraw_replaced_quotes
 from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.orders.stops import STOPS, first_terms, place_stop
 from exchange.engine.reference.orders.validation import refuse_new_order
@@ -21,11 +24,13 @@ from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.rate import take_token
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder, NewOrderWithTerms
-from exchange.model.enums import OrdStatus
-from exchange.model.event import Accepted, EventKind, Rejected, TermsChanged
+from exchange.model.enums import OrderFlag, OrdStatus, Side
+from exchange.model.event import Accepted, Canceled, EventKind, Rejected, TermsChanged
+from exchange.model.reject import RejectReason as R
 from exchange.model.terms import NO_TERMS, OrderTerms
 
 _NEW = OrdStatus.NEW.value
+_QUOTE = OrderFlag.QUOTE.value
 
 
 def new_order(state: State, out: Emitter, command: NewOrder, origin: Origin) -> None:
@@ -46,22 +51,43 @@ def _new_order(
     if answer_repeat(state, out, command, origin):
         return
     key = (command.member_id, command.cl_ord_id)
-    reason = refuse_new_order(state, command, origin.session_id, terms)
-    if reason:
+    is_quote = command.flags & _QUOTE
+    replaced = withdraw_replaced_quotes(state, command, origin.session_id) if is_quote else []
+    sized, if_empty = sized_by_cash(state, command, terms) if terms.cash_qty else (command, 0)
+    reason = refuse_new_order(state, sized, origin.session_id, terms)
+    if if_empty and reason == R.INVALID_QUANTITY:
+        reason = if_empty
+    cost = affordable_cost(state, sized, terms, reason) if reason else None
+    if reason and cost is None:
         refused = order_state(command, origin.session_id, OrdStatus.REJECTED.value)
         remember(state, key, origin, (EventKind.REJECTED, reason), refused=refused)
         out.emit(Rejected(reason, refused))
+        for event in replaced:
+            out.emit(event)
         return
     listing = state.listings[command.instrument_id]
-    order = accept(state, listing, command, origin.session_id)
+    order = accept(state, listing, sized, origin.session_id)
     take_token(state, order.member_id, origin.session_id)
     if terms != NO_TERMS:
         _take_terms(state, listing, order, terms)
+    if cost:
+        order.budget, order.cap_price = cost.value, cost.last_price
+    elif terms.cash_qty and order.side == Side.BUY:
+        order.budget = terms.cash_qty // listing.scale
     state.watch(order)
     remember(state, key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
     out.emit(Accepted(order.state()))
+    _start(state, out, order, replaced)
+
+
+def _start(state: State, out: Emitter, order: Order, replaced: list[Canceled]) -> None:
+    listing = state.listings[order.instrument_id]
     if order.terms is not NO_TERMS:
         out.emit(TermsChanged(order.state(), order.terms))
+    for event in replaced:
+        out.emit(event)
+    if order.is_suspended:
+        return
     if order.ord_type in STOPS:
         place_stop(state, out, listing, order)
     else:
@@ -73,7 +99,9 @@ def _take_terms(state: State, listing: Listing, order: Order, terms: OrderTerms)
     if not order.price:
         order.worst_price, order.cap_price = reach_of(state, listing, order, terms)
         state.reserve(order)
-    if terms.oco_cl_ord_id:
+    if terms.parent_cl_ord_id:
+        suspend_exit(state, order)
+    elif terms.oco_cl_ord_id:
         known = state.remembered_orders[order.member_id, terms.oco_cl_ord_id]
         state.link(order, state.orders[known.order_id])
 

@@ -99,6 +99,8 @@ def peg_price(listing: Listing, order: Order, reference: tuple[int, int]) -> int
         if bid and price <= bid:
             price = bid + tick
         price = max(price, terms.peg_limit, -(-order.cap_price // tick) * tick)
+    if terms.peg != _MIDPOINT:
+        price = listing.instrument.on_tick_table(price, order.side)
     return price if listing.instrument.band().holds(price) else 0
 
 
@@ -134,4 +136,5 @@ def _held_back(listing: Listing, side: int, price: int) -> int:
             price = (best - 1) // tick * tick
     elif best and price <= best:
         price = (best // tick + 1) * tick
+    price = listing.instrument.on_tick_table(price, side)
     return price if listing.instrument.band().holds(price) else 0

@@ -32,6 +32,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_replace_in
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.cancel import find_order, reject_request
+from exchange.engine.reference.orders.entry_rules import refuse_reentry
 from exchange.engine.reference.orders.incoming import enter, price_beside, price_taken
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
@@ -61,7 +62,7 @@ from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, St
 from exchange.model.event import EventKind, Replaced, TermsChanged
 from exchange.model.reject import RejectReason as R
 from exchange.model.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
-from exchange.model.units import PRICE_MAX, QTY_MAX
+from exchange.model.units import PRICE_MAX
 
 _PEGGED = OrdType.PEGGED.value
 _REDUCE_ONLY = OrderFlag.REDUCE_ONLY.value
@@ -82,6 +83,13 @@ class Change(NamedTuple):
     def keeps_terms(self) -> bool:
         """Whether price and terms stay, as not given or given as they are."""
         return self.price == self.order.price and self.terms == self.order.terms
+
+    def names_prices(self) -> bool:
+        """Whether the command has any value that depends on the price scale."""
+        given = self.changed
+        return any(
+            (self.command.price, given.stop_price, given.trail, given.peg_offset, given.peg_limit)
+        )
 
     def is_reduction(self) -> bool:
         """Whether it does nothing but lower the quantity."""
@@ -203,13 +211,18 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
     reason = refuse_replace_in(listing.phase, only_reduces=change.is_reduction())
     if reason:
         return reason
-    if not 1 <= order_qty <= QTY_MAX:
+    if order.is_suspended:
+        return R.ORDER_SUSPENDED
+    if change.names_prices() and bool(change.changed.price_scaled) != listing.instrument.is_scaled:
+        return R.PRICE_SCALE_MISMATCH
+    if not 1 <= order_qty <= listing.instrument.qty_ceiling:
         return R.INVALID_QUANTITY
     if order_qty % listing.instrument.lot_size:
         return R.QUANTITY_NOT_A_LOT_MULTIPLE
     reason = (
         _refuse_price(listing, change)
         or refuse_changed_terms(listing, order, order_qty, change.changed)
+        or refuse_reentry(state, listing, order, order_qty, change.price)
         or _refuse_risk(state, listing, change)
         or refuse_replace(state, order, Asked(order_qty, change.price, change.terms), session_id)
     )
@@ -352,6 +365,8 @@ def _refuse_display(listing: Listing, order: Order, order_qty: int, changed: Cha
         return _NOT_REFUSED
     if changed.display_qty and (order.is_dark() or order.ord_type in _STOPS_WITHOUT_LIMIT):
         return R.INVALID_COMBINATION
+    if order.terms.parent_cl_ord_id:
+        return R.INVALID_BRACKET
     # A tranche that is now as large as the order, or larger, displays all of it.
     if is_invalid_display_qty(listing.instrument, min(display_qty, order_qty), order_qty):
         return R.INVALID_DISPLAY_QTY

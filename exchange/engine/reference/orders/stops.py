@@ -30,7 +30,7 @@ from exchange.engine.reference.book.stop_index import Triggered as TriggeredStop
 from exchange.engine.reference.book.stop_index import trailed
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.incoming import enter
-from exchange.engine.reference.risk.price_protection import reach_at_release
+from exchange.engine.reference.orders.market_cost import release_reach
 from exchange.engine.reference.risk.valuation import mark_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrdType, Phase, Side
@@ -138,19 +138,23 @@ def _release(state: State, out: Emitter, listing: Listing, order: Order, price: 
     order.is_waiting = False
     order.last_ts_ns = state.now_ns
     if not order.price:
-        order.worst_price, order.cap_price = reach_at_release(state, listing, order)
-        state.reserve(order)
+        order.worst_price, order.cap_price = release_reach(state, listing, order)
+    elif (price_on_table := listing.instrument.on_tick_table(order.price, order.side)) <= PRICE_MAX:
+        order.price = price_on_table  # a trailing limit moves in the smallest tick
+    state.reserve(order)
     out.emit(Triggered(price, order.state()))
-    _keep_in_band(out, listing, order)
+    keep_in_band(out, listing, order)
     enter(state, out, listing, order)
 
 
-def _keep_in_band(out: Emitter, listing: Listing, order: Order) -> None:
+def keep_in_band(out: Emitter, listing: Listing, order: Order) -> None:
+    """Move a limit that reaches beyond the static band to the end of the band."""
     if not order.price:
         return
     (low, high), tick = listing.instrument.band(), listing.instrument.tick_size
     buying = order.side == _BUY
     end = high // tick * tick if buying else -(-low // tick) * tick
+    end = listing.instrument.on_tick_table(end, order.side)
     if (order.price > high if buying else order.price < low) and low <= end <= high:
         order.price = end
         out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))

@@ -129,7 +129,7 @@ def is_excluded(order: NewOrder, terms: OrderTerms) -> bool:
 
 def is_invalid_stop_price(instrument: Instrument, stop_price: int) -> bool:
     """Whether a stop price is out of range or off the tick."""
-    return not 1 <= stop_price <= PRICE_MAX or stop_price % instrument.tick_size != 0
+    return not 1 <= stop_price <= PRICE_MAX or stop_price % instrument.tick_at(stop_price) != 0
 
 
 def is_invalid_trail(instrument: Instrument, trail: int, unit: int) -> bool:

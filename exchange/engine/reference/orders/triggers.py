@@ -20,7 +20,9 @@ from exchange.engine.reference.book.all_or_none import retry_all_or_none
 from exchange.engine.reference.dark.dark_interest import publish_interest
 from exchange.engine.reference.dark.dark_matching import retry_dark
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.brackets import follow_brackets
 from exchange.engine.reference.orders.pegs import reprice_pegs
+from exchange.engine.reference.orders.quotes import pull_tripped_quotes
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.stops import release_stops, take_prints
 from exchange.engine.reference.state import Listing, State
@@ -34,12 +36,21 @@ def follow(state: State, out: Emitter) -> None:
     for account_id, instrument_id in sorted(state.moved):
         trim(state, out, account_id, instrument_id)
         state.calls_touched.add(instrument_id)
-    touched = state.dirty.keys() | state.dark_touched.keys() | out.moved_instruments()
-    for instrument_id in sorted(touched):
-        _follow(state, out, state.listings[instrument_id])
+    pull_tripped_quotes(state, out)
+    _follow_books(state, out)
+    while state.brackets.touched or state.quotes.tripped:
+        pull_tripped_quotes(state, out)
+        follow_brackets(state, out)
+        _follow_books(state, out)
     state.moved.clear()
     if state.dark_touched:
         publish_interest(state, out)
+
+
+def _follow_books(state: State, out: Emitter) -> None:
+    touched = state.dirty.keys() | state.dark_touched.keys() | out.moved_instruments()
+    for instrument_id in sorted(touched):
+        _follow(state, out, state.listings[instrument_id])
 
 
 def _follow(state: State, out: Emitter, listing: Listing) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_new_in
+from exchange.engine.reference.orders.entry_rules import refuse_entry
 from exchange.engine.reference.orders.incoming import POST_ONLY, price_beside, price_taken
 from exchange.engine.reference.orders.stops import first_terms
 from exchange.engine.reference.orders.terms_validation import (
@@ -44,8 +45,9 @@ from exchange.model.enums import (
     is_number_of,
 )
 from exchange.model.reject import RejectReason as R
+from exchange.model.rules_version import RULES_9
 from exchange.model.terms import NO_TERMS, OrderTerms
-from exchange.model.units import PRICE_MAX, QTY_MAX, TIMESTAMP_MAX_NS, notional
+from exchange.model.units import PRICE_MAX, TIMESTAMP_MAX_NS, notional
 
 LEVEL_QTY_MAX = (1 << 63) - 1
 """Displayed quantity of one level at most: what an i64 of the log format holds."""
@@ -62,6 +64,8 @@ PRICED = frozenset(
 """Order types that need a price; all others must have none."""
 
 _FLAGS = sum(flag.value for flag in OrderFlag)
+_FLAGS_OF_RULES_8 = OrderFlag.SHORT_SELL.value - 1
+_SCALED = OrderFlag.PRICE_SCALED.value
 _TIFS = frozenset(tif.value for tif in TimeInForce)
 _REPRICE = OrderFlag.POST_ONLY_REPRICE.value
 _GTD = TimeInForce.GTD.value
@@ -94,7 +98,7 @@ def refuse_new_order(
         return R.INSTRUMENT_RETIRED
     reason = refuse_new_in(listing.phase, order.time_in_force, order.flags)
     if reason:
-        return reason
+        return R.INSTRUMENT_EXPIRED if listing.is_expired(state.now_ns) else reason
     for fails, refusal in _FIELD_LADDER:
         if fails(state, listing, order):
             return refusal
@@ -106,6 +110,14 @@ def refuse_new_order(
         # Without flags a plain order has its type and its TIF only, and no two of those exclude
         # each other; most orders are such.
         return R.INVALID_COMBINATION
+    return refuse_entry(state, listing, order, terms) or _refuse_risk(
+        state, listing, order, terms, session_id
+    )
+
+
+def _refuse_risk(
+    state: State, listing: Listing, order: NewOrder, terms: OrderTerms, session_id: int
+) -> int:
     if is_rate_exceeded(state, order.member_id, session_id):
         return R.ORDER_RATE_EXCEEDED
     terms = first_terms(listing, order.ord_type, order.side, terms)
@@ -203,6 +215,10 @@ _SENDER_LADDER: tuple[tuple[Callable[[State, Sender], bool], R], ...] = (
 )
 
 
+def _has_unknown_flags(state: State, _: Listing, order: NewOrder) -> bool:
+    return bool(order.flags & ~(_FLAGS if state.rules_version >= RULES_9 else _FLAGS_OF_RULES_8))
+
+
 def _expire_time_is_invalid(state: State, _: Listing, order: NewOrder) -> bool:
     if order.time_in_force != _GTD:
         return order.expire_ts_ns != 0
@@ -247,9 +263,10 @@ _FIELD_LADDER: tuple[tuple[Callable[[State, Listing, NewOrder], bool], R], ...] 
     (lambda _s, _i, o: o.side not in _SIDES, R.INVALID_SIDE),
     (lambda _s, _i, o: o.ord_type not in _ORD_TYPES, R.ORD_TYPE_NOT_SUPPORTED),
     (lambda _s, _i, o: o.time_in_force not in _TIFS, R.TIME_IN_FORCE_NOT_SUPPORTED),
-    (lambda _s, _i, o: bool(o.flags & ~_FLAGS), R.INSTRUCTION_NOT_SUPPORTED),
+    (_has_unknown_flags, R.INSTRUCTION_NOT_SUPPORTED),
+    (lambda _s, i, o: bool(o.flags & _SCALED) != i.instrument.is_scaled, R.PRICE_SCALE_MISMATCH),
     (lambda _s, _i, o: bool(o.stp) and not is_number_of(StpMode, o.stp), R.INVALID_STP_MODE),
-    (lambda _s, _i, o: not 1 <= o.order_qty <= QTY_MAX, R.INVALID_QUANTITY),
+    (lambda _s, i, o: not 1 <= o.order_qty <= i.instrument.qty_ceiling, R.INVALID_QUANTITY),
     (lambda _s, i, o: o.order_qty % i.instrument.lot_size != 0, R.QUANTITY_NOT_A_LOT_MULTIPLE),
     (lambda _s, _i, o: o.ord_type in PRICED and not o.price, R.PRICE_REQUIRED),
     (lambda _s, _i, o: o.ord_type not in PRICED and o.price != 0, R.PRICE_NOT_ALLOWED),

@@ -61,7 +61,7 @@ class Exposures:
             twin: the other order of its OCO if that is on the same side.
             scale: cash units per price unit and base unit of its instrument.
         """
-        qty, value = order.leaves_qty, order.open_value()
+        qty, value = (0, 0) if order.is_suspended else (order.leaves_qty, order.open_value())
         if twin is not None and twin.order_id < order.order_id:
             qty, value = max(qty - twin.leaves_qty, 0), max(value - twin.open_value(), 0)
         more_qty, more_value = qty - order.held_qty, (value - order.held_value) * scale

@@ -29,6 +29,8 @@ stays.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.timers import TimerKind
@@ -39,11 +41,17 @@ from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel, cancel_all
 from exchange.engine.reference.orders.retries import remember
 from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.risk.asset_rates import asset_links, root_of
+from exchange.engine.reference.risk.collateral import Collateral, collateral
 from exchange.engine.reference.risk.price_protection import reach_of_forced
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import Worth, appraise, mark_of, position_value, share
-from exchange.engine.reference.state import State
+from exchange.engine.reference.risk.valuation import (
+    held_qty,
+    mark_of,
+    position_value,
+)
+from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CommandKind, NewOrder
 from exchange.model.enums import (
     AssetClass,
@@ -58,7 +66,6 @@ from exchange.model.enums import (
 from exchange.model.event import Accepted, EventKind
 from exchange.model.risk import AccountType, MarginCallStatus
 from exchange.model.risk_event import MarginCall, VariationSettled
-from exchange.model.units import QTY_MAX
 
 GRACE_NS = 3_600 * 1_000_000_000
 RETRY_NS = 60 * 1_000_000_000
@@ -70,7 +77,7 @@ def sweep(state: State, out: Emitter, _target_id: int) -> None:
     risk.sweep_ts_ns = 0
     for account_id in sorted({*risk.margin_accounts, *(key[0] for key in risk.calls)}):
         for currency in _currencies(state, account_id):
-            worth = appraise(state, account_id, currency)
+            worth = collateral(state, account_id, currency)
             required = maintenance(state, account_id, worth)
             call = risk.calls.get((account_id, currency))
             is_deficient = required > 0 and worth.equity < required
@@ -131,24 +138,26 @@ def settle_variation(state: State, out: Emitter) -> None:
     schedule_sweep(state)
 
 
-def maintenance(state: State, account_id: int, worth: Worth) -> int:
+def maintenance(state: State, account_id: int, worth: Collateral) -> int:
     """Maintenance margin of the positions, cash units; 0 for any but a margin account."""
     limits = state.risk.account_limits.get(account_id)
     if limits is None or limits.account_type != AccountType.MARGIN:
         return 0
-    return share(worth.gross, limits.margins_bp()[1])
+    return worth.maintenance(limits)
 
 
 def _currencies(state: State, account_id: int) -> list[str]:
     risk = state.risk
     found = {key[1] for key in risk.calls if key[0] == account_id}
     for instrument_id in state.positions.get(account_id, {}):
-        found.add(state.listings[instrument_id].instrument.currency)
+        found.add(root_of(state, state.listings[instrument_id].instrument.currency))
+    links = asset_links(state)
+    found.update(links[asset].root for asset in risk.cash.get(account_id, ()) if asset in links)
     return sorted(found)
 
 
 def _is_deficient(state: State, account_id: int, currency: str) -> bool:
-    worth = appraise(state, account_id, currency)
+    worth = collateral(state, account_id, currency)
     required = maintenance(state, account_id, worth)
     return required > 0 and worth.equity < required
 
@@ -182,7 +191,7 @@ def _end_call(state: State, out: Emitter, call: Call, status: MarginCallStatus) 
 
 def _tell(state: State, out: Emitter, call: Call, status: MarginCallStatus) -> None:
     account_id, currency, _ = call
-    worth = appraise(state, account_id, currency)
+    worth = collateral(state, account_id, currency)
     required = maintenance(state, account_id, worth)
     out.emit(MarginCall(account_id, status.value, 0, worth.equity, required, currency))
 
@@ -190,19 +199,41 @@ def _tell(state: State, out: Emitter, call: Call, status: MarginCallStatus) -> N
 def _can_close(state: State, call: Call) -> bool:
     """Whether an order could make a position in the currency smaller, now or later."""
     for instrument_id, position in state.positions.get(call.account_id, {}).items():
-        instrument = state.listings[instrument_id].instrument
-        is_live = instrument.status != InstrumentStatus.RETIRED
+        listing = state.listings[instrument_id]
+        instrument = listing.instrument
+        is_live = instrument.status != InstrumentStatus.RETIRED and not listing.is_expired(
+            state.now_ns
+        )
         is_whole = abs(position) >= instrument.lot_size
-        if instrument.currency == call.currency and is_live and is_whole:
+        if _is_called(state, call, listing) and is_live and is_whole:
             return True
-    return False
+    return any(_conversions(state, call))
+
+
+def _is_called(state: State, call: Call, listing: Listing) -> bool:
+    return root_of(state, listing.instrument.currency) == root_of(state, call.currency)
+
+
+def _conversions(state: State, call: Call) -> Iterator[tuple[Listing, int]]:
+    """Pairs and signed quantities to sell that turn the account's assets into the root currency.
+
+    The farthest asset comes first, and each balance is read when its turn comes.
+    """
+    for asset, (root, _, pair) in reversed(asset_links(state).items()):
+        balance = state.risk.balance(call.account_id, asset)
+        if pair is None or not balance or root != root_of(state, call.currency):
+            continue
+        is_base = asset == pair.instrument.base_asset
+        unit = pair.instrument.base_scale if is_base else mark_of(pair) * pair.scale
+        if unit and (qty := abs(balance) // unit) >= pair.instrument.lot_size:
+            yield pair, qty if is_base == (balance > 0) else -qty
 
 
 def _cancel_orders(state: State, out: Emitter, call: Call) -> None:
     orders = [
         order
         for order in state.open_orders.select(account_id=call.account_id)
-        if state.listings[order.instrument_id].instrument.currency == call.currency
+        if _is_called(state, call, state.listings[order.instrument_id])
         and not _may_reduce(state, order)
     ]
     cancel_all(state, out, orders, CancelReason.FORCED_LIQUIDATION)
@@ -217,7 +248,7 @@ def _may_reduce(state: State, order: Order) -> bool:
     is_met = price_taken(state, listing, order.side, reach, room)
     if listing.phase == Phase.CONTINUOUS and is_met:
         return False
-    position = state.position(order.account_id, order.instrument_id)
+    position = held_qty(state, order.account_id, listing)
     exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
     if order.side == Side.BUY:
         return exposure.buy_qty <= -position
@@ -232,20 +263,21 @@ def _close_positions(state: State, out: Emitter, call: Call) -> None:
     ]
     for _, instrument_id in sorted(sized):
         listing = state.listings[instrument_id]
-        if listing.instrument.currency != call.currency or listing.phase != Phase.CONTINUOUS:
+        if not _is_called(state, call, listing) or listing.phase != Phase.CONTINUOUS:
             continue
         if not _is_deficient(state, account_id, call.currency):
             return
-        _force(state, out, account_id, instrument_id)
+        _force(state, out, account_id, listing, state.position(account_id, instrument_id))
+    for pair, qty in _conversions(state, call):
+        if pair.phase == Phase.CONTINUOUS and _is_deficient(state, account_id, call.currency):
+            _force(state, out, account_id, pair, qty)
 
 
-def _force(state: State, out: Emitter, account_id: int, instrument_id: int) -> None:
+def _force(state: State, out: Emitter, account_id: int, listing: Listing, position: int) -> None:
     """Enter the venue's order that closes a position."""
-    side = Side.SELL.value if state.position(account_id, instrument_id) > 0 else Side.BUY.value
-    listing = state.listings[instrument_id]
-    lot_size = listing.instrument.lot_size
-    room = reducible(state, account_id, instrument_id, side)
-    order_qty = min(room, QTY_MAX - QTY_MAX % lot_size)
+    side = Side.SELL.value if position > 0 else Side.BUY.value
+    instrument_id, lot_size = listing.instrument.instrument_id, listing.instrument.lot_size
+    order_qty = min(abs(position), listing.instrument.qty_ceiling) // lot_size * lot_size
     if not order_qty:
         return
     member_id = state.accounts[account_id].member_id

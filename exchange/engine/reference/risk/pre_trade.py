@@ -14,7 +14,7 @@ plus the collar. For | | | a stop that has yet to be triggered its stop price st
 price | | 9 | position limit on the worst case | | 10 | market impact: part of the average daily
 volume | | 11 | account type, margin call, credit, cash or securities, initial margin | | 12 |
 concentration of the worst case in one instrument, of the equity | | 13 | pattern day trader below
-the minimum equity (FINRA rule 4210(f)(8)(B)) |
+the minimum equity (a house rule, in USD)     |
 
 Two orders of an OCO on one side are asked for as they are reserved (`exposure.py`): the second adds
 what it has beyond the first.
@@ -30,6 +30,9 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.risk.asset_rates import root_of
+from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.pair_funds import refuse_pair_funds
 from exchange.engine.reference.risk.price_protection import collar_bp, judged_at, reach_of
 from exchange.engine.reference.risk.rate import is_rate_exceeded
 from exchange.engine.reference.risk.restrict import is_restricted
@@ -38,15 +41,18 @@ from exchange.engine.reference.risk.valuation import (
     Change,
     Worth,
     appraise,
+    held_qty,
     mark_of,
-    owes_elsewhere,
+    open_quantities,
     share,
+    unexited_qty,
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
-from exchange.model.enums import AssetClass, OrdType, Phase, Side
+from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side
 from exchange.model.reject import RejectReason as R
 from exchange.model.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
+from exchange.model.rules_version import RULES_9
 from exchange.model.terms import OrderTerms
 from exchange.model.units import CASH_SCALE
 
@@ -132,10 +138,20 @@ def refuse_exposure(state: State, ask: Ask) -> int:
     for fails, refusal in _POSITION_LADDER:
         if fails(state, limits, ask):
             return refusal
+    if ask.listing.instrument.base_asset:
+        return refuse_pair_funds(state, limits, ask.change)
     currency = ask.listing.instrument.currency
     now = appraise(state, ask.account_id, currency)
     then = appraise(state, ask.account_id, currency, ask.change)
     raises = then.worst > now.worst or _opens(state, ask)
+    if limits.account_type == _MARGIN:
+        whole = collateral(state, ask.account_id, currency, ask.change)
+        then = then._replace(
+            equity=whole.equity,
+            worst=whole.worst,
+            worst_of_one=whole.worst_of_one,
+            fees=whole.fees + whole.written_worst,
+        )
     case = Case(state, limits, ask, then, raises)
     for is_refused, refusal in _MONEY_LADDER:
         if is_refused(case):
@@ -145,7 +161,7 @@ def refuse_exposure(state: State, ask: Ask) -> int:
 
 def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> int:
     """R8.9 to R8.13 for a new order, a trailing stop with its first stop price: reason or 0."""
-    if order.account_id not in state.risk.account_limits:
+    if order.account_id not in state.risk.account_limits or terms.parent_cl_ord_id:
         return 0
     worst, qty = reach_of(state, listing, order, terms).worst, order.order_qty
     twin = None
@@ -153,9 +169,11 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
         known = state.remembered_orders[order.member_id, terms.oco_cl_ord_id]
         other = state.orders[known.order_id]
         twin = other if other.side == order.side else None
-    added = _added((qty, worst * qty), (0, 0), twin)
+    added = added_exposure((qty, worst * qty), (0, 0), twin)
     value = added[1] * listing.scale if worst else UNKNOWN_VALUE
-    change = Change(order.instrument_id, order.side, added[0], value)
+    change = _within_position(
+        state, order, twin, Change(order.instrument_id, order.side, added[0], value)
+    )
     return refuse_exposure(state, Ask(order.member_id, order.account_id, listing, qty, change))
 
 
@@ -195,12 +213,33 @@ def refuse_replace(state: State, order: Order, asked: Asked, session_id: int) ->
         return R.PRICE_OUTSIDE_COLLAR
     qty = max(order_qty - order.cum_qty, 0)
     former = (order.leaves_qty, order.open_value())
-    added = _added((qty, worst * qty), former, state.twin_of(order))
+    twin = state.twin_of(order)
+    added = added_exposure((qty, worst * qty), former, twin)
     value = UNKNOWN_VALUE if added[0] > 0 and not worst else added[1] * listing.scale
-    change = Change(order.instrument_id, order.side, added[0], value)
+    change = _within_position(
+        state, order, twin, Change(order.instrument_id, order.side, added[0], value)
+    )
     return refuse_exposure(
         state, Ask(order.member_id, order.account_id, listing, order_qty, change)
     )
+
+
+def refuse_more(state: State, order: NewOrder | Order, qty: int, value: int) -> int:
+    """R8.9 to R8.13 for more quantity and value (in price units) on an order's side."""
+    listing = state.listings[order.instrument_id]
+    change = Change(order.instrument_id, order.side, qty, value * listing.scale)
+    return refuse_exposure(state, Ask(order.member_id, order.account_id, listing, qty, change))
+
+
+def _within_position(
+    state: State, order: NewOrder | Order, twin: Order | None, change: Change
+) -> Change:
+    """A reduce-only order adds only what other such orders leave of the position."""
+    flags = order.flags & twin.flags if twin else order.flags
+    if state.rules_version < RULES_9 or not flags & OrderFlag.REDUCE_ONLY:
+        return change
+    left = unexited_qty(state, order.account_id, order.instrument_id)
+    return change._replace(qty=min(change.qty, left) - min(left, 0))
 
 
 def admit(state: State, listing: Listing, order: Order, command: NewOrder) -> None:
@@ -210,7 +249,9 @@ def admit(state: State, listing: Listing, order: Order, command: NewOrder) -> No
     state.reserve(order)
 
 
-def _added(now: tuple[int, int], former: tuple[int, int], twin: Order | None) -> tuple[int, int]:
+def added_exposure(
+    now: tuple[int, int], former: tuple[int, int], twin: Order | None
+) -> tuple[int, int]:
     """What an order adds, (quantity, notional in price units), that goes from one to the other."""
     qty, value = (twin.leaves_qty, twin.open_value()) if twin is not None else (0, 0)
     return (
@@ -250,12 +291,12 @@ def _is_position_too_large(state: State, limits: AccountLimits, ask: Ask) -> boo
     if not limits.max_position or ask.change.qty <= 0:
         return False
     account_id, instrument_id = ask.account_id, ask.change.instrument_id
-    position = state.position(account_id, instrument_id)
-    exposure = state.risk.exposures.of(account_id, instrument_id)
+    position = held_qty(state, account_id, ask.listing)
+    buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
     if ask.change.side == _BUY:
-        worst = position + exposure.buy_qty + ask.change.qty
+        worst = position + buy_qty + ask.change.qty
     else:
-        worst = exposure.sell_qty + ask.change.qty - position
+        worst = sell_qty + ask.change.qty - position
     return limits.is_position_too_large(worst, ask.listing.instrument.qty_decimals)
 
 
@@ -277,11 +318,11 @@ def _is_future(ask: Ask) -> bool:
 def _opens(state: State, ask: Ask) -> bool:
     """Whether it adds quantity that, with the open orders of its side, closes no position."""
     account_id, (instrument_id, side, qty, _) = ask.account_id, ask.change
-    position = state.position(account_id, instrument_id)
-    exposure = state.risk.exposures.of(account_id, instrument_id)
+    position = held_qty(state, account_id, ask.listing)
+    buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
     if side == _BUY:
-        return qty > 0 and exposure.buy_qty + qty > -position
-    return qty > 0 and exposure.sell_qty + qty > position
+        return qty > 0 and buy_qty + qty > -position
+    return qty > 0 and sell_qty + qty > position
 
 
 _POSITION_LADDER: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], ...] = (
@@ -294,7 +335,7 @@ _POSITION_LADDER: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], .
 def _is_in_margin_call(case: Case) -> bool:
     if not case.raises:
         return False
-    key = (case.ask.account_id, case.ask.listing.instrument.currency)
+    key = (case.ask.account_id, root_of(case.state, case.ask.listing.instrument.currency))
     is_margin = case.limits.account_type == _MARGIN
     return key in case.state.risk.calls or (is_margin and owes_elsewhere(case.state, *key))
 
@@ -347,6 +388,8 @@ def _is_concentrated(case: Case) -> bool:
 
 def _is_day_trader_short(case: Case) -> bool:
     if not case.limits.flags & AccountFlag.PATTERN_DAY_TRADER or not case.raises:
+        return False
+    if case.state.rules_version >= RULES_9 and case.ask.listing.instrument.currency != "USD":
         return False
     count = case.state.risk.day_trade_count(case.ask.account_id)
     return count >= DAY_TRADES_ALLOWED and case.then.equity < DAY_TRADER_EQUITY_MIN

@@ -14,8 +14,9 @@ for.
 
 The collar is the account's, else the static band, else 5 %; for a sell it is less, not plus. In a
 call nobody is met at once, and one quote says little about the uncross price: there the mark stands
-for the far touch. A released stop gets a reach again, and a buy none beyond what it had reserved
-(as a stop with protection of CME). In an account with a collar that starts from the last price:
+for the far touch. A released stop gets a reach again, and a buy none beyond what it can pay
+(`market_cost.py`).
+In an account with a collar that starts from the last price:
 nobody checked a far touch when it was released, and a stub quote is none (R8.7). A peg stays at its
 reach when the market runs away. An order with a price needs none: its price is its reach. But a
 sale executes at its limit or better, so it is checked at the far touch where that is higher: a low
@@ -94,16 +95,13 @@ def judged_at(listing: Listing, side: int, price: int) -> int:
 
 
 def reach_at_release(state: State, listing: Listing, stop: Order) -> Reach:
-    """The reach of a stop without a price that was triggered: now, and not beyond its former."""
+    """The reach of a stop without a price that was triggered, before its funds are considered."""
     reach = reach_of(state, listing, stop)
     limits = state.risk.account_limits.get(stop.account_id)
     collar = collar_bp(limits) if limits is not None else 0
     if collar and (mark := mark_of(listing)):
         cap = _beyond(stop.side, mark, collar)
         reach = Reach(cap if stop.side == _BUY else mark, cap)
-    if stop.side == _BUY and reach.cap and stop.worst_price:
-        bound = min(reach.cap, stop.worst_price)
-        return Reach(bound, bound)
     return reach
 
 

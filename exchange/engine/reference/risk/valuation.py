@@ -26,14 +26,16 @@ from typing import NamedTuple
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.book.late_trades import average_price
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import AssetClass, InstrumentStatus, Phase, Side
-from exchange.model.risk import BASIS_POINTS, AccountType
+from exchange.model.enums import AssetClass, InstrumentStatus, OrderFlag, Phase, Side
+from exchange.model.risk import BASIS_POINTS
+from exchange.model.rules_version import RULES_9
 
 _BUY = Side.BUY.value
 _CONTINUOUS = Phase.CONTINUOUS.value
 _FUTURE = AssetClass.FUTURE.value
 _RETIRED = InstrumentStatus.RETIRED.value
 _NO_POSITIONS: dict[int, int] = {}
+_HELD_MAX = 1 << 100
 
 
 class Change(NamedTuple):
@@ -64,6 +66,7 @@ class Worth(NamedTuple):
         fees: the most that open orders can cost in fees.
         buy_fees: those of the buys; the fee of a sale comes out of what it brings.
         owed: what securities that it owes cost at the mark, beyond the buys that are open there.
+        outgoing, incoming: what open orders in spot pairs would spend, with fees, and receive.
     """
 
     cash: int
@@ -75,11 +78,13 @@ class Worth(NamedTuple):
     fees: int
     buy_fees: int
     owed: int
+    outgoing: int
+    incoming: int
 
     @property
     def reserved(self) -> int:
         """Cash that open buys may need, fees included (R8.11 for cash accounts)."""
-        return self.buys + self.buy_fees
+        return self.buys + self.buy_fees + self.outgoing
 
 
 def mark_of(listing: Listing) -> int:
@@ -126,11 +131,14 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
         involved.add(change.instrument_id)
     cash = risk.balance(account_id, currency)
     equity, gross, worst, worst_of_one, buys, fees, buy_fees = cash, 0, 0, 0, 0, 0, 0
-    owed = 0
+    owed = outgoing = incoming = 0
     for instrument_id in sorted(involved):
         listing, position = state.listings[instrument_id], positions.get(instrument_id, 0)
         instrument = listing.instrument
-        if instrument.currency != currency:
+        if instrument.base_asset and currency in {instrument.base_asset, instrument.currency}:
+            spent, received = _pair_flow(state, account_id, listing, currency, change)
+            outgoing, incoming = outgoing + spent, incoming + received
+        if instrument.base_asset or instrument.currency != currency:
             continue
         mark = quoted_mark(listing)
         value = _value_at(state, account_id, instrument_id, mark) if position else 0
@@ -138,14 +146,9 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
             value = min(value, 0)
         is_future = instrument.asset_class == _FUTURE
         equity += value - risk.cost(account_id, instrument_id) if is_future and value else value
-        exposure = risk.exposures.of(account_id, instrument_id)
-        buy_qty, buy_value = exposure.buy_qty, exposure.buy_value
-        sell_qty, sell_value = exposure.sell_qty, exposure.sell_value
-        if instrument_id == change.instrument_id:
-            if change.side == _BUY:
-                buy_qty, buy_value = buy_qty + change.qty, buy_value + change.value
-            else:
-                sell_qty, sell_value = sell_qty + change.qty, sell_value + change.value
+        buy_qty, sell_qty, buy_value, sell_value = exposure_with(
+            state, account_id, instrument_id, change
+        )
         sold_at_mark = sell_qty * mark * listing.scale
         case = max(
             _side_case(position, value, buy_qty, buy_value),
@@ -164,24 +167,69 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
             buy_fee = worst_fee(schedule, buy_value)
             buy_fees += buy_fee
             fees += buy_fee + worst_fee(schedule, sell_value)
-    return Worth(cash, equity, gross, worst, worst_of_one, buys, fees, buy_fees, owed)
+    return Worth(
+        cash, equity, gross, worst, worst_of_one, buys, fees, buy_fees, owed, outgoing, incoming
+    )
 
 
-def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
-    """Whether an account with a type owes money, or lacks margin, in any other currency."""
-    limits = state.risk.account_limits.get(account_id)
-    if limits is None or not limits.account_type:
-        return False
-    others = {*state.risk.cash.get(account_id, ())}
-    for instrument_id in state.positions.get(account_id, ()):
-        others.add(state.listings[instrument_id].instrument.currency)
-    for other in sorted(others - {currency}):
-        worth = appraise(state, account_id, other)
-        is_margin = limits.account_type == AccountType.MARGIN
-        required = share(worth.gross, limits.margins_bp()[1]) if is_margin else 0
-        if worth.equity < required or (worth.cash < 0 and not is_margin):
-            return True
-    return False
+def held_qty(state: State, account_id: int, listing: Listing) -> int:
+    """The position, or for a spot pair the balance of its base asset in base units."""
+    instrument = listing.instrument
+    if not instrument.base_asset:
+        return state.position(account_id, instrument.instrument_id)
+    qty = state.risk.balance(account_id, instrument.base_asset) // instrument.base_scale
+    return max(-_HELD_MAX, min(qty, _HELD_MAX))
+
+
+def unexited_qty(state: State, account_id: int, instrument_id: int) -> int:
+    """The size of a position less its reduce-only orders; negative where they overlap."""
+    position = state.position(account_id, instrument_id)
+    left = abs(position)
+    for order in state.reduce_only.get((account_id, instrument_id), {}).values():
+        twin = state.twin_of(order)
+        if (order.side == _BUY) == (position > 0) or (
+            twin and not twin.flags & OrderFlag.REDUCE_ONLY
+        ):
+            continue
+        shared = twin.leaves_qty if twin and twin.order_id < order.order_id else 0
+        left -= max(order.leaves_qty - shared, 0)
+    return left
+
+
+def open_quantities(state: State, account_id: int, instrument_id: int) -> tuple[int, int]:
+    """What open buys and sells can execute: reduce-only orders no more than the position."""
+    key = (account_id, instrument_id)
+    exposure = state.risk.exposures.of(*key)
+    if key not in state.reduce_only or state.rules_version < RULES_9:
+        return exposure.buy_qty, exposure.sell_qty
+    overlap = max(-unexited_qty(state, *key), 0)
+    if state.position(*key) > 0:
+        return exposure.buy_qty, exposure.sell_qty - overlap
+    return exposure.buy_qty - overlap, exposure.sell_qty
+
+
+def exposure_with(
+    state: State, account_id: int, instrument_id: int, change: Change
+) -> tuple[int, int, int, int]:
+    """Open buy and sell quantity, then buy and sell value, as they would be after a change."""
+    exposure = state.risk.exposures.of(account_id, instrument_id)
+    buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
+    qty, value = (change.qty, change.value) if instrument_id == change.instrument_id else (0, 0)
+    if change.side == _BUY:
+        return buy_qty + qty, sell_qty, exposure.buy_value + value, exposure.sell_value
+    return buy_qty, sell_qty + qty, exposure.buy_value, exposure.sell_value + value
+
+
+def _pair_flow(
+    state: State, account_id: int, listing: Listing, asset: str, change: Change
+) -> tuple[int, int]:
+    """How much of one of its assets the open orders in a pair would spend and receive."""
+    pair = listing.instrument
+    buy_qty, sell_qty, buys, sells = exposure_with(state, account_id, pair.instrument_id, change)
+    if asset == pair.base_asset:
+        return sell_qty * pair.base_scale, buy_qty * pair.base_scale
+    schedule = schedule_of(state.risk, pair.instrument_id, state.accounts[account_id].member_id)
+    return buys + worst_fee(schedule, buys), sells
 
 
 def _value_at(state: State, account_id: int, instrument_id: int, mark: int) -> int:

@@ -17,6 +17,7 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_SECTIONS
+from exchange.engine.reference.snapshot.order_sections import ORDER_SECTIONS
 from exchange.engine.reference.snapshot.retirement_sections import RETIREMENT_SECTIONS
 from exchange.engine.reference.snapshot.risk_sections import RISK_SECTIONS
 from exchange.engine.reference.snapshot.section import Section
@@ -163,7 +164,9 @@ def index_open_orders(state: State) -> None:
     for order_id, order in sorted(state.orders.items()):
         listing = state.listings[order.instrument_id]
         parked = order.ord_type == OrdType.PEGGED and order.leaves_qty > 0 and not order.price
-        if order.is_resting + order.is_waiting + parked != (order.leaves_qty > 0):
+        if order.is_resting + order.is_waiting + parked + order.is_suspended != (
+            order.leaves_qty > 0
+        ):
             raise CodecError(f"order {order_id} and the queues disagree")
         if order.is_waiting and order_id not in listing.stops.orders:
             listing.stops.add(order, listing.instrument.tick_size)
@@ -267,6 +270,7 @@ SECTIONS: tuple[Section, ...] = (
     *RISK_SECTIONS,
     *DARK_SECTIONS,
     *SERVICE_SECTIONS,
+    *ORDER_SECTIONS,
     *RETIREMENT_SECTIONS,
 )
 

@@ -59,6 +59,7 @@ class LateMinuteRow(msgspec.Struct, frozen=True, gc=False):
     first_trade_id: int
     qty: int
     value: int
+    value_high: int = 0
 
 
 class ScheduleRow(msgspec.Struct, frozen=True, gc=False):
@@ -80,7 +81,8 @@ SESSION_STATE_ROW = Layout(
 )
 TRAIL_ROW = Layout(TrailRow, "instrument_id u32, ts_ns u64, price i64")
 LATE_MINUTE_ROW = Layout(
-    LateMinuteRow, "instrument_id u32, minute u64, first_trade_id u64, qty u128, value u128"
+    LateMinuteRow,
+    "instrument_id u32, minute u64, first_trade_id u64, qty u128, value u128 | value_high u64",
 )
 SCHEDULE_ROW = Layout(ScheduleRow, "instrument_id u32, ts_ns u64, phase u8, call_ns u64")
 
@@ -138,11 +140,12 @@ def _load_trail(state: State, row: TrailRow) -> None:
 def _late_rows(state: State) -> Iterable[LateMinuteRow]:
     for instrument_id, listing in sorted(state.listings.items()):
         for row in listing.session.late:
-            yield LateMinuteRow(instrument_id, row.minute, row.first_trade_id, row.qty, row.value)
+            high, low = divmod(row.value, 1 << 128)
+            yield LateMinuteRow(instrument_id, row.minute, row.first_trade_id, row.qty, low, high)
 
 
 def _load_late(state: State, row: LateMinuteRow) -> None:
-    late = LateMinute(row.minute, row.first_trade_id, row.qty, row.value)
+    late = LateMinute(row.minute, row.first_trade_id, row.qty, row.value_high << 128 | row.value)
     state.listings[row.instrument_id].session.late.append(late)
 
 

@@ -29,6 +29,19 @@ struct Sums {
   }
 };
 
+// How much of an asset open orders in spot pairs would spend, with fees, and receive.
+struct Flow {
+  Int256 outgoing, incoming;
+
+  void exchange(const Flow& former, const Flow& now) {
+    outgoing += now.outgoing - former.outgoing;
+    incoming += now.incoming - former.incoming;
+  }
+};
+struct PairFlows {
+  Flow base, quote;
+};
+
 // An account in one instrument: position, cost, result, and what its open orders reserve (R8).
 // What an order of a side changes shares a cache line.
 struct alignas(64) Line {
@@ -64,6 +77,10 @@ struct AccountEntry {
   std::vector<std::pair<uint32_t, Int256>> cash;
   std::map<uint32_t, uint64_t> day_trades;
   AccountLimits limits;
+  // Kept with `totals`:
+  std::map<uint32_t, PairFlows> pair_flows;  // by instrument
+  std::map<uint32_t, Flow> flows;            // their sums, by asset
+  std::map<uint32_t, const Line*> written;   // options that it is short of or offers
   std::string name;
 
   Sums& total(uint32_t currency) {
@@ -139,7 +156,7 @@ struct Bucket {
 
 struct MemberEntry {
   Member row;
-  std::string name;
+  std::string name, lei;
   std::vector<uint32_t> accounts;
   bool has_limits = false;
   MemberLimits limits;

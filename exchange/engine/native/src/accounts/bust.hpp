@@ -72,7 +72,8 @@ inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
   auto fees_of = [&](uint32_t account_id) {
     return schedule_of(s, r.instrument_id, s.account(account_id)->row.member_id);
   };
-  Fees fees = trade_fees(fees_of(r.buy_account_id), fees_of(r.sell_account_id), value_of(r),
+  Int256 value = s.at(r.instrument_id).traded_value(r.price, r.qty);
+  Fees fees = trade_fees(fees_of(r.buy_account_id), fees_of(r.sell_account_id), value,
                          r.aggressor);
   r.buy_fee = fees.buy;
   r.sell_fee = fees.sell;

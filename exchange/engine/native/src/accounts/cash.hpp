@@ -6,6 +6,16 @@
 
 namespace lockstep {
 
+inline Int256 free_on_margin(State& s, const AccountLimits& limits, uint32_t currency, const Worth& w) {
+  Collateral whole = collateral(s, limits.account_id, currency);
+  Int256 spare = whole.spare(limits);
+  if (!link_of(s, currency)) return min(w.cash, spare);
+  Int256 own = min(w.cash, w.equity) - flow_with(s, limits.account_id, currency).outgoing;
+  u128 rate = rate_of(s, currency);
+  if (!whole.initial(limits) || (!rate && !spare.negative())) return own;
+  return min(own, from_root(spare, rate));
+}
+
 inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
   if (owes_elsewhere(s, account_id, currency)) return {};
   const AccountLimits* limits = limits_of(s, account_id);
@@ -14,8 +24,7 @@ inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
   if (limits && limits->account_type == AccountType::CASH_) {
     free = min(w.cash - w.reserved() - w.owed, w.equity);
   } else if (limits && limits->account_type == AccountType::MARGIN_) {
-    Int256 required = share(w.worst, margins_bp(*limits).first);
-    free = min(w.cash, w.equity - w.fees - required);
+    free = free_on_margin(s, *limits, currency, w);
   }
   return max(min(free, w.cash - s.withdrawal_hold(account_id, currency)), Int256());
 }
@@ -28,10 +37,14 @@ inline bool is_secured_without(State& s, uint32_t account_id, Listing& l, int64_
   const Line& line = s.line(account_id, l.id());
   Int256 value = floor_div(position_value(l, line) * Int256(qty), static_cast<u128>(line.qty));
   if (limits->account_type == AccountType::CASH_) return !w.cash.negative() && w.equity >= value;
-  return w.equity - value - w.fees >= share(w.worst - value, margins_bp(*limits).first);
+  Collateral whole = collateral(s, account_id, l.currency_id);
+  if (link_of(s, l.currency_id)) value = to_root(value, rate_of(s, l.currency_id));
+  whole.worst -= value;
+  return whole.spare(*limits) >= value;
 }
 // Whether `qty` of a long position is neither offered for sale nor needed as collateral.
 inline bool can_deliver(State& s, uint32_t account_id, Listing& l, int64_t qty) {
+  if (l.is_pair) return product(qty, l.base_scale) <= free_cash(s, account_id, l.base_id);
   const Line& line = s.line(account_id, l.id());
   return qty <= line.qty - line.sell_qty && is_secured_without(s, account_id, l, qty);
 }
@@ -41,7 +54,7 @@ inline Verdict judge(State& s, const AdjustCash& c) {
   if (!s.account(c.account_id)) return refuse(R::UNKNOWN_ACCOUNT_);
   if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
   if (c.amount < 1 || c.amount > kNotionalMax) return refuse(R::INVALID_FIELD_, "amount");
-  if (!is_currency(c.currency)) return refuse(R::INVALID_FIELD_, "currency");
+  if (!is_currency(c.currency, s.rules_version)) return refuse(R::INVALID_FIELD_, "currency");
   if (c.direction == CashDirection::WITHDRAWAL_ &&
       Int256(c.amount) > free_cash(s, c.account_id, s.currency_id(c.currency)))
     return refuse(R::INSUFFICIENT_BALANCE_, std::string(c.currency));
@@ -60,13 +73,20 @@ inline Verdict judge(State& s, const AdjustPosition& c) {
   if (!l) return refuse(R::UNKNOWN_SYMBOL_);
   if (l->is_future()) return refuse(R::INVALID_FIELD_, "instrument");
   if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
-  if (c.qty < 1 || c.qty > kQtyMax) return refuse(R::INVALID_FIELD_, "qty");
+  i128 room = kPositionMax;
+  if (c.direction == CashDirection::DEPOSIT_) room -= s.position(c.account_id, l->id());
+  if (c.qty < 1 || c.qty > std::clamp<i128>(room, kQtyMax, l->qty_ceiling()))
+    return refuse(R::INVALID_FIELD_, "qty");
   if (c.price < 0 || c.price > kPriceMax) return refuse(R::INVALID_FIELD_, "price");
   if (c.direction == CashDirection::WITHDRAWAL_ && !can_deliver(s, c.account_id, *l, c.qty))
     return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
   return permit(c.account_id);
 }
 inline void effect(State& s, Emitter& out, const AdjustPosition& c) {
+  if (const Listing& l = s.at(c.instrument_id); l.is_pair) {
+    u128 amount = static_cast<u128>(c.qty) * l.base_scale;
+    return effect(s, out, AdjustCash{c.account_id, c.direction, amount, "", c.operator_, l.base_asset, c.reason});
+  }
   Line& held = s.holding(c.account_id, c.instrument_id);
   i128 position = held.qty;
   int64_t qty = c.qty;

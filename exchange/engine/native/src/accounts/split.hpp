@@ -26,6 +26,7 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
   int kind = l.instrument.asset_class;
   if (kind != AssetClass::EQUITY_ && kind != AssetClass::CRYPTO_)
     return refuse(R::SPLIT_NOT_ALLOWED_, "asset_class");
+  if (l.is_pair) return refuse(R::SPLIT_NOT_ALLOWED_, "base_asset");
   if (l.phase != Phase::CLOSED_) return refuse(R::WRONG_PHASE_, l.symbol);
   for (int64_t price : {l.instrument.reference_price, l.last_price}) {
     i128 after = price_after(l, c, price);

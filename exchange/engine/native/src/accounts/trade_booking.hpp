@@ -113,10 +113,23 @@ inline void book_trade(State& s, Emitter& out, TradeRecord& r, Line& bought, Lin
     s.add_cash(r.sell_account_id, currency, value);
   }
 }
+// Books (1) or takes back (-1) a trade in a spot pair, without its fees.
+[[gnu::noinline]] inline void swap_assets(State& s, const TradeRecord& r, int sign) {
+  const Listing& l = s.at(r.instrument_id);
+  Int256 base = product(sign * r.qty, l.base_scale), quote = sign > 0 ? value_of(r) : -value_of(r);
+  s.add_cash(r.buy_account_id, l.base_id, base);
+  s.add_cash(r.sell_account_id, l.base_id, -base);
+  s.add_cash(r.buy_account_id, l.currency_id, -quote);
+  s.add_cash(r.sell_account_id, l.currency_id, quote);
+}
+
 inline void rebook_trade(State& s, Emitter& out, TradeRecord& r) {
   Line& bought = s.holding(r.buy_account_id, r.instrument_id);
   Line& sold = s.holding(r.sell_account_id, r.instrument_id);
-  book_trade(s, out, r, bought, sold, s.currency_id(r.currency));
+  if (s.at(r.instrument_id).is_pair)
+    swap_assets(s, r, 1);
+  else
+    book_trade(s, out, r, bought, sold, s.currency_id(r.currency));
   pay_fees(s, r, 1);
 }
 
@@ -137,6 +150,10 @@ inline void give_back(State& s, Emitter& out, const TradeRecord& r, uint32_t acc
 
 // Takes back exactly what `book_trade` did, whatever was traded since.
 inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
+  if (s.at(r.instrument_id).is_pair) {
+    swap_assets(s, r, -1);
+    return pay_fees(s, r, -1);
+  }
   Int256 value = value_of(r);
   Int256 buy_realised = r.buy_realised, sell_realised = r.sell_realised;
   give_back(s, out, r, r.buy_account_id, -static_cast<i128>(r.qty), -value, buy_realised);
@@ -149,7 +166,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   pay_fees(s, r, -1);
 }
 
-// Books a trade, right after its Trade event; both orders are as they are after it.
+// Publishes and books a trade; both orders are as they are after it.
 [[gnu::always_inline]] inline void settle(State& s, Emitter& out, Listing& l, uint64_t trade_id,
                                           int64_t price, int64_t qty, int aggressor, Order* buy,
                                           Order* sell) {
@@ -171,15 +188,24 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   r.currency = s.currencies[l.currency_id];
   if (!s.fees.empty()) {
     Fees fees = trade_fees(schedule_of(s, l.id(), buy->member_id),
-                           schedule_of(s, l.id(), sell->member_id), value_of(r), aggressor);
+                           schedule_of(s, l.id(), sell->member_id), l.traded_value(price, qty), aggressor);
     r.buy_fee = fees.buy;
     r.sell_fee = fees.sell;
   }
-  Line& bought = s.holding(buy->account_id, l.id());
-  Line& sold = s.holding(sell->account_id, l.id());
-  if (count_day_trade(s, bought, qty, buy)) r.day_trades |= kBuyer;
-  if (count_day_trade(s, sold, -qty, sell)) r.day_trades |= kSeller;
-  book_trade(s, out, r, bought, sold, l.currency_id);
+  if (!s.fees.empty() && (r.buy_fee || r.sell_fee) && s.rules_version >= kRules9)
+    out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state(), r.buy_fee,
+                   r.sell_fee, r.currency});
+  else
+    out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state()});
+  if (l.is_pair) {
+    swap_assets(s, r, 1);
+  } else {
+    Line& bought = s.holding(buy->account_id, l.id());
+    Line& sold = s.holding(sell->account_id, l.id());
+    if (count_day_trade(s, bought, qty, buy)) r.day_trades |= kBuyer;
+    if (count_day_trade(s, sold, -qty, sell)) r.day_trades |= kSeller;
+    book_trade(s, out, r, bought, sold, l.currency_id);
+  }
   s.trades.add(r, l.currency_id);
   if (!s.fees.empty()) {
     pay_fees(s, r, 1);

@@ -64,8 +64,10 @@ inline i128 sum_to(const BookSide& side, int64_t limit) {
 }
 
 inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t reference,
-                            int64_t tick, const Band& band) {
-  if (reference) reference = band.nearest(reference, tick);
+                            const Instrument& i, const Band& band, uint32_t rules_version) {
+  int64_t tick = i.tick_size;
+  if (reference)
+    reference = static_cast<int64_t>(on_tick_table(i, band.nearest(reference, tick), Side::BUY_));
   auto market = [&](const BookSide& side, int64_t price) {
     bool is_beyond = side.side == Side::BUY_ ? price > band.reference : price < band.reference;
     return is_beyond && !band.holds(price) ? i128{0} : side.market_within(price);
@@ -122,8 +124,17 @@ inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t 
   } else {
     return {};
   }
+  auto at = [&](int64_t price) {
+    return Candidate{price, market(bids, price) + sum_to(bids, price), market(asks, price) + sum_to(asks, price)};
+  };
+  if (rules_version >= kRules9 && on_tick) {
+    // The reference price wins wherever it executes as much without a surplus.
+    Candidate even = at(on_tick);
+    if (even.volume() >= best.volume() && !even.surplus()) best = even;
+  }
   int64_t end = band.nearest(best.price, tick);
-  Candidate inside{end, market(bids, end) + sum_to(bids, end), market(asks, end) + sum_to(asks, end)};
+  i128 on_table = on_tick_table(i, end, end < best.price ? Side::BUY_ : Side::SELL_);
+  Candidate inside = at(on_table <= kPriceMax && band.holds(on_table) ? static_cast<int64_t>(on_table) : end);
   if (inside.volume() >= best.volume()) best = inside;
   int side = !best.surplus() ? 0 : best.surplus() > 0 ? int(Side::BUY_) : int(Side::SELL_);
   return {best.price, static_cast<u128>(best.volume()), static_cast<uint8_t>(side),

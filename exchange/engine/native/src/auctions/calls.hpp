@@ -47,7 +47,7 @@ inline Uncross indicated(State& s, Listing& l) {
         l.book.side(o->side).gather_market(o, sign * qty);
   };
   gather(-1);
-  Uncross found = find_uncross(l.book.bids, l.book.asks, l.mark(), l.instrument.tick_size, l.band());
+  Uncross found = find_uncross(l.book.bids, l.book.asks, l.mark(), l.instrument, l.band(), s.rules_version);
   gather(1);
   return found;
 }

@@ -35,19 +35,19 @@ inline void revise_late_trade(std::deque<LateMinute>& late, uint64_t trade_id, i
   for (auto row = late.rbegin(); row != late.rend(); ++row) {
     if (row->first_trade_id > trade_id) continue;
     row->qty += static_cast<u128>(qty) - static_cast<u128>(former_qty);
-    row->value += static_cast<u128>(price) * static_cast<u128>(qty) -
-                  static_cast<u128>(former_price) * static_cast<u128>(former_qty);
+    row->value += i128{price} * qty - i128{former_price} * former_qty;
     return;
   }
 }
 // On the tick at or below; 0 = there is no late trade.
 inline int64_t average_price(const std::deque<LateMinute>& late, int64_t tick_size) {
-  u128 qty = 0, value = 0;
+  u128 qty = 0;
+  Int256 value;
   for (const LateMinute& row : late) {
     qty += row.qty;
     value += row.value;
   }
-  return qty ? static_cast<int64_t>(value / qty) / tick_size * tick_size : 0;
+  return qty ? static_cast<int64_t>(floor_div(value, qty).w[0]) / tick_size * tick_size : 0;
 }
 
 }  // namespace lockstep

@@ -4,14 +4,21 @@
 #include "book/availability.hpp"
 #include "control/bands.hpp"
 #include "control/breaker.hpp"
-#include "book/trade.hpp"
+#include "book/pro_rata.hpp"
 
 namespace lockstep {
+
+inline int64_t affordable_qty(const Listing& l, const Order* incoming, const Order* resting, int64_t price) {
+  u128 most = (incoming->extras().budget - incoming->cum_notional) / static_cast<u128>(price);
+  auto qty = static_cast<int64_t>(std::min(most, static_cast<u128>(incoming->leaves_qty)));
+  qty -= qty % l.instrument.lot_size;
+  return resting->is_whole() && qty < resting->leaves_qty ? 0 : qty;
+}
 
 [[gnu::noinline]] inline void match_reached(State& s, Emitter& out, Listing& l, Order* incoming) {
   if (incoming->is_whole() && executable_qty(s, l, incoming) < incoming->leaves_qty) return;
   BookSide& opposite = l.book.opposite(incoming->side);
-  int64_t bound = bound_of(l, incoming), lowest = 0;
+  int64_t bound = bound_of(l, incoming), lowest = 0, shared_price = 0;
   Approach approach = approach_of(s, l, incoming->side, bound);
   while (incoming->leaves_qty && opposite.is_reached(bound)) {
     Order* resting = opposite.next_resting(incoming->leaves_qty, approach);
@@ -21,12 +28,18 @@ namespace lockstep {
       continue;
     }
     int64_t price = approach.price_of(resting);
-    if (interrupts(s, out, l, price)) break;
-    int64_t qty = std::min(incoming->leaves_qty, resting->meets_qty());
+    int64_t qty = incoming->leaves_qty;
+    if (!incoming->price && incoming->extras().budget) qty = affordable_qty(l, incoming, resting, price);
+    if (!qty || interrupts(s, out, l, price)) break;
+    lowest = lowest ? std::min(lowest, price) : price;
+    if (l.instrument.allocation == Allocation::PRO_RATA_ && resting->price != shared_price) [[unlikely]] {
+      shared_price = resting->price;
+      if (share_level(s, out, incoming, *resting->level, qty)) continue;
+    }
+    qty = std::min(qty, resting->meets_qty());
     bool buying = incoming->is_buy();
     execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty,
             incoming->side);
-    lowest = lowest ? std::min(lowest, price) : price;
   }
   if (lowest) watch_decline(s, out, l, lowest);
 }

@@ -25,6 +25,12 @@ struct Invariant : std::runtime_error {
 
 inline constexpr int64_t kPriceMax = 9'000'000'000ll * 1'000'000'000ll;
 inline constexpr int64_t kQtyMax = 1ll << 40;
+inline constexpr int64_t kLargeQtyMax = 1'000'000'000'000'000'000;
+inline constexpr uint64_t kCashScale = 1'000'000'000'000'000'000;
+inline constexpr int kFlagsOfRules8 = OrderFlag::SHORT_SELL_ - 1;
+inline constexpr int kAllFlags = 2 * OrderFlag::PRICE_SCALED_ - 1;
+inline constexpr int kContingentFlags =
+    OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_ | OrderFlag::QUOTE_;
 inline constexpr uint64_t kTimestampMax = (1ull << 63) - 1;
 inline constexpr uint64_t kTimerMax = ~0ull;
 inline constexpr uint32_t kUnknownId = 0xFFFFFFFFu;
@@ -38,8 +44,8 @@ inline bool has_terms(const OrderTerms& t) { return &t != &kNoTerms && t != kNoT
 inline bool is_contingent(int ord_type, int flags, const OrderTerms& t) {
   bool is_plain = ord_type == OrdType::LIMIT_ || ord_type == OrdType::MARKET_ ||
                   ord_type == OrdType::MARKET_TO_LIMIT_;
-  if (!is_plain || flags & (OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_)) return true;
-  return t.min_qty || !t.oco_cl_ord_id.empty();
+  if (!is_plain || flags & kContingentFlags) return true;
+  return t.min_qty || !t.oco_cl_ord_id.empty() || !t.parent_cl_ord_id.empty();
 }
 
 struct Level;
@@ -52,8 +58,10 @@ struct Reach {
 
 // What plain orders do not have.
 struct alignas(64) Extras {
-  OrderTerms terms;  // its views point to `oco`
-  char oco[36] = {};
+  OrderTerms terms;  // its views point to `oco` and `parent`
+  char oco[36] = {}, parent[36] = {};
+  uint64_t parent_id = 0;  // the entry whose fills this bracket exit still follows
+  u128 budget = 0;         // the most that cum_notional of a market buy may reach; it never rests
   uint64_t expire_ts_ns = 0;
   int64_t shown_qty = 0;    // what is left of an iceberg's tranche
   uint64_t linked_id = 0;   // the live order of the same OCO
@@ -72,6 +80,9 @@ struct alignas(64) Extras {
     if (!name.empty()) std::memmove(oco, name.data(), name.size());
     terms = from;
     terms.oco_cl_ord_id = {oco, name.size()};
+    name = from.parent_cl_ord_id;
+    if (!name.empty()) std::memmove(parent, name.data(), name.size());
+    terms.parent_cl_ord_id = {parent, name.size()};
   }
 };
 inline const Extras kNoExtras{};
@@ -104,6 +115,9 @@ struct alignas(64) Order {
   uint64_t place() const { return extras().place; }
   int64_t display_qty() const { return terms().display_qty; }
   bool is_buy() const { return side == Side::BUY_; }
+  bool is_exit() const { return !terms().parent_cl_ord_id.empty(); }
+  // A bracket exit whose entry has not executed yet. Nothing is reserved for it.
+  bool is_suspended() const { return ord_status == OrdStatus::SUSPENDED_; }
   bool is_midpoint() const { return terms().peg == PegType::MIDPOINT_; }
   bool is_whole() const { return flags & OrderFlag::ALL_OR_NONE_; }
   // Not displayed (R3.3, R4.6): hidden, all-or-none or midpoint peg.
@@ -113,8 +127,7 @@ struct alignas(64) Order {
   }
   // Others' commands set it in motion, or make the engine look at it (R3.5).
   [[gnu::always_inline]] bool is_contingent() const {
-    constexpr int flagged = OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_;
-    if (ord_type == OrdType::LIMIT_ && !(flags & flagged) && !own_extras) [[likely]] return false;
+    if (ord_type == OrdType::LIMIT_ && !(flags & kContingentFlags) && !own_extras) [[likely]] return false;
     return lockstep::is_contingent(ord_type, flags, terms());
   }
   bool in_dark_book() const { return flags & OrderFlag::DARK_BOOK_; }

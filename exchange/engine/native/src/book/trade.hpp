@@ -18,6 +18,17 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
   while (trail.size() > 1 && static_cast<i128>(trail[1].first) <= old) trail.pop_front();
 }
 
+// Cancels the other order of an OCO. The other exit of a bracket shrinks instead.
+[[gnu::noinline]] inline void follow_link(State& s, Emitter& out, const Order* executed, Order* other,
+                                          int64_t qty) {
+  if (executed->is_exit() && executed->leaves_qty && other->leaves_qty > qty) {
+    s.lower(other, qty);
+    out.emit(Restated{CancelReason::BRACKET_, other->state()});
+  } else if (other->leaves_qty) {
+    cancel(s, out, other, CancelReason::LINKED_ORDER_EXECUTED_);
+  }
+}
+
 // Carries out a trade that is decided. Filled orders leave queues and indexes.
 inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
                     int aggressor) {
@@ -31,6 +42,8 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
     else if (o->is_resting)
       l.book.execute(o, qty);
     s.amend(o, [&] { o->fill(price, qty, s.now_ns()); });
+    s.brackets.note(o, qty);
+    if (o->flags & OrderFlag::QUOTE_) s.quotes.count(o, qty, s.now_ns());
   }
   for (Order* o : {resting, incoming})
     if (!o->leaves_qty) s.leave(o, OrdStatus::FILLED_);
@@ -42,15 +55,10 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
                     l.session.rules.min_closing_qty);
     leave_trail(s, l, price);
   }
-  out.emit(Trade{trade_id, l.id(), price, qty, static_cast<uint8_t>(aggressor), buy->state(),
-                 sell->state()});
   size_t moved_before = s.moved.size();
   settle(s, out, l, trade_id, price, qty, aggressor, buy, sell);
-  for (uint64_t id : linked) {
-    if (!id) continue;
-    Order* other = s.orders.find(id);
-    if (other->leaves_qty) cancel(s, out, other, CancelReason::LINKED_ORDER_EXECUTED_);
-  }
+  if (linked[0]) follow_link(s, out, incoming, s.orders.find(linked[0]), qty);
+  if (linked[1]) follow_link(s, out, resting, s.orders.find(linked[1]), qty);
   if (!s.reduce_only.empty()) {
     trim(s, out, buy->account_id, l.id());
     trim(s, out, sell->account_id, l.id());

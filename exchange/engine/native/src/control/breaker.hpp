@@ -6,6 +6,8 @@
 namespace lockstep {
 
 inline constexpr int kLastLevel = 3;
+// A scheduled CLOSED that lasts no longer is a midday break, not the close.
+inline constexpr uint64_t kBreakMaxNs = 4 * 60 * kMinuteNs;
 
 inline void halt_by_breaker(State& s, Emitter& out, Listing& l, const BreakerTripped& tripped) {
   SessionState& session = l.session;
@@ -28,6 +30,15 @@ inline void halt_by_breaker(State& s, Emitter& out, Listing& l, const BreakerTri
 inline bool is_after_cutoff(const State& s, const Listing& l) {
   if (l.phase == Phase::CLOSING_AUCTION_ || l.phase == Phase::POST_CLOSE_) return true;
   const SessionState& session = l.session;
+  if (s.rules_version >= kRules9) {
+    uint64_t horizon = later(s.now_ns(), session.rules.breaker_cutoff_ns);
+    const auto& steps = session.schedule;
+    for (size_t i = 0; i < steps.size() && steps[i].ts_ns <= horizon; ++i) {
+      bool is_break = i + 1 < steps.size() && steps[i + 1].ts_ns - steps[i].ts_ns <= kBreakMaxNs;
+      if (is_close(steps[i].phase) || (steps[i].phase == Phase::CLOSED_ && !is_break)) return true;
+    }
+    return false;
+  }
   return l.phase == Phase::CONTINUOUS_ && !session.schedule.empty() &&
          static_cast<i128>(s.now_ns()) >= static_cast<i128>(session.schedule.front().ts_ns) -
                                               static_cast<i128>(session.rules.breaker_cutoff_ns);

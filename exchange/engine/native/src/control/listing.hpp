@@ -35,6 +35,25 @@ struct Band {
   }
 };
 
+constexpr uint64_t power_of_ten(int exponent) {
+  uint64_t power = 1;
+  while (exponent-- > 0) power *= 10;
+  return power;
+}
+
+inline int64_t tick_at(const Instrument& i, i128 price) {
+  for (auto band = i.tick_table.rbegin(); band != i.tick_table.rend(); ++band)
+    if (price >= band->from_price) return band->tick_size;
+  return i.tick_size;
+}
+
+// A computed price, rounded to the tick table if there is one: a buy down, a sell up.
+inline i128 on_tick_table(const Instrument& i, i128 price, int side) {
+  if (i.tick_table.empty()) return price;
+  i128 tick = tick_at(i, price);
+  return (side == Side::BUY_ ? floor_div(price, tick) : ceil_div(price, tick)) * tick;
+}
+
 // An order in a set that is sorted by age.
 struct AgedOrder {
   uint64_t order_id;
@@ -65,6 +84,10 @@ struct Listing {
   uint32_t currency_id = 0;
   uint64_t scale64 = 0;
   uint32_t open_count = 0;
+  uint16_t scale_flag = 0;       // PRICE_SCALED if its orders need that flag
+  bool is_pair = false;          // it has a base asset
+  bool has_entry_rules = false;  // entry_rules.hpp checks even its plain orders
+  uint64_t open_qty = 0;         // of all orders that are not suspended
   int64_t last_price = 0, last_qty = 0;
   Instrument instrument;
   Book book;
@@ -80,7 +103,10 @@ struct Listing {
   Sorted<PricedOrder> whole_bids, whole_asks;
   StopIndex stops;
   DarkBook dark;
-  std::string symbol, currency, mic;
+  Sorted<AgedOrder> suspended;
+  uint32_t base_id = 0;     // of a pair's base asset, among the currencies
+  uint64_t base_scale = 0;  // its cash units per base unit
+  std::string symbol, currency, mic, base_asset, isin;
   // By account, what its reduce-only orders cannot execute in this call. It stands for as long as
   // nothing of the account changes: others do not pay for the many orders that it may have.
   std::map<uint32_t, Idle> idle_reducers;
@@ -93,7 +119,7 @@ struct Listing {
   uint32_t id() const { return instrument.instrument_id; }
   void set(const Instrument& i) {
     forget_idle();
-    std::string s(i.symbol), c(i.currency), m(i.mic);
+    std::string s(i.symbol), c(i.currency), m(i.mic), base(i.base_asset), number(i.isin);
     instrument = i;
     symbol = s;
     currency = c;
@@ -101,8 +127,15 @@ struct Listing {
     instrument.symbol = symbol;
     instrument.currency = currency;
     instrument.mic = mic;
-    uint64_t cash = static_cast<uint64_t>(i.contract_multiplier);
-    for (int n = i.qty_decimals; n < 9; ++n) cash *= 10;
+    instrument.base_asset = base_asset = base;
+    instrument.isin = isin = number;
+    is_pair = !base.empty();
+    base_scale = power_of_ten(18 - i.qty_decimals);
+    scale_flag = i.price_decimals != 9 || i.price_offset ? OrderFlag::PRICE_SCALED_ : 0;
+    has_entry_rules = !i.tick_table.empty() || i.min_order_notional || i.short_sale_rule ||
+                      i.max_order_qty > kQtyMax;
+    uint64_t cash = static_cast<uint64_t>(i.contract_multiplier) *
+                    power_of_ten(18 - i.price_decimals - i.qty_decimals);
     scale64 = cash;
     scale = Int256(cash);
   }
@@ -130,6 +163,7 @@ struct Listing {
     queue(dark.bids.orders);
     queue(dark.offers.orders);
     stops.each(f);
+    for (auto [id, o] : suspended) f(o);
     for (auto [id, o] : pegs)
       if (o->is_open && !o->is_resting) f(o);
   }
@@ -157,6 +191,15 @@ struct Listing {
   }
   bool is_future() const { return instrument.asset_class == AssetClass::FUTURE_; }
   bool is_retired() const { return instrument.status == InstrumentStatus::RETIRED_; }
+  bool is_expired(uint64_t now_ns) const {
+    return instrument.expiry_ts_ns && instrument.expiry_ts_ns <= now_ns;
+  }
+  // The largest well-formed quantity.
+  int64_t qty_ceiling() const { return std::max(instrument.max_order_qty, kQtyMax); }
+  // What fees are charged on: the displayed price counts, without its sign.
+  Int256 traded_value(int64_t price, int64_t qty) const {
+    return product(i128{std::abs(price - instrument.price_offset)} * qty, scale64);
+  }
   // R7.1.
   Band band() const { return {instrument.reference_price, instrument.static_band_bp}; }
 };

@@ -35,10 +35,19 @@ inline void park_or_gather(State& s, Emitter& out, Listing& l, bool was_closing)
     out.requeued(o);
   }
 }
+inline bool is_close(int phase) { return phase == Phase::CLOSING_AUCTION_ || phase == Phase::POST_CLOSE_; }
+
+// R7.3: once the close has begun, breaker levels 1 and 2 are spent for the day.
+inline void note_close(const State& s, Listing& l, int phase) {
+  if (is_close(phase) && s.rules_version >= kRules9 && l.session.rules.breaker_cutoff_ns)
+    l.session.levels_tripped |= 0b111;
+}
+
 // Lets the reopening of a halted instrument lead to another phase.
 inline void lead_to(State& s, Emitter& out, Listing& l, int phase) {
   bool was_closing = is_in_closing_call(l);
   l.session.halted_from = static_cast<uint8_t>(phase);
+  note_close(s, l, phase);
   park_or_gather(s, out, l, was_closing);
 }
 
@@ -66,6 +75,9 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
   else if (previous != Phase::HALTED_)
     session.halted_from = static_cast<uint8_t>(previous);
   l.phase = static_cast<uint8_t>(phase);
+  note_close(s, l, phase);
+  if (phase == Phase::CONTINUOUS_ && !s.brackets.exits.empty())
+    l.each_open([&](Order* o) { s.brackets.note(o); });
   s.stakes.mark_may_move(l);
   if (phase == Phase::CONTINUOUS_ || previous == Phase::CONTINUOUS_) begin_crossings(s, l);
   park_or_gather(s, out, l, was_closing);

@@ -2,51 +2,19 @@
 #pragma once
 
 #include "auctions/call_end.hpp"
-#include "control/schedule.hpp"
-#include "accounts/trade_booking.hpp"
+#include "control/instrument_fields.hpp"
+#include "control/instrument_terms.hpp"
 
 namespace lockstep {
 
-inline bool matches(std::string_view text, size_t least, size_t most, bool lower, bool marks) {
-  if (text.size() < least || text.size() > most) return false;
-  for (char c : text) {
-    bool fine = (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || (lower && c >= 'a' && c <= 'z') ||
-                (marks && (c == '.' || c == '_' || c == '-'));
-    if (!fine) return false;
-  }
-  return true;
-}
-inline bool is_name(std::string_view text) { return matches(text, 1, 32, true, true); }
-inline bool is_currency(std::string_view text) { return matches(text, 3, 8, false, false); }
-
-inline constexpr u128 kNotionalMax = (static_cast<u128>(1) << 127) - 1;
-
-inline const char* fault_of(const Instrument& i) {
-  bool on_tick = i.tick_size < 1 || i.reference_price % i.tick_size == 0;
-  if (!matches(i.symbol, 1, 16, false, true)) return "symbol";
-  if (!is_AssetClass(i.asset_class)) return "asset_class";
-  if (!is_currency(i.currency)) return "currency";
-  if (!matches(i.mic, 4, 4, false, false)) return "mic";
-  if (i.tick_size < 1 || i.tick_size > kPriceMax) return "tick_size";
-  if (i.lot_size < 1 || i.lot_size > kQtyMax) return "lot_size";
-  if (i.qty_decimals > 9) return "qty_decimals";
-  if (i.max_order_qty < 1 || i.max_order_qty > kQtyMax) return "max_order_qty";
-  if (i.min_order_qty < 1 || i.min_order_qty > i.max_order_qty) return "min_order_qty";
-  if (i.max_order_notional > kNotionalMax) return "max_order_notional";
-  if (i.reference_price < 0 || i.reference_price > kPriceMax || !on_tick) return "reference_price";
-  if (i.static_band_bp > 100'000) return "static_band_bp";
-  if (i.contract_multiplier < 1 || i.contract_multiplier > 1'000'000) return "contract_multiplier";
-  if (!is_StpMode(i.stp_default)) return "stp_default";
-  if (!is_InstrumentStatus(i.status)) return "status";
-  return "";
-}
 inline Verdict next_id(uint32_t last_id, const char* what) {
   if (static_cast<uint64_t>(last_id) + 1 >= kUnknownId) return refuse(R::LIMIT_REACHED_, what);
   return permit(last_id + 1);
 }
 inline Verdict judge(State& s, const CreateInstrument& c) {
   const Instrument& i = c.instrument;
-  std::string fault = fault_of(i);
+  std::string fault = fault_of(i, s.rules_version);
+  if (fault.empty()) fault = terms_fault(s, i, nullptr);
   if (!fault.empty())
     return refuse(fault == "symbol" ? R::INVALID_SYMBOL_ : R::INVALID_FIELD_, fault);
   if (i.status != InstrumentStatus::ACTIVE_) return refuse(R::INVALID_FIELD_, "status");
@@ -57,9 +25,12 @@ inline Verdict judge(State& s, const CreateInstrument& c) {
 inline void effect(State& s, Emitter& out, const CreateInstrument& c) {
   Instrument i = c.instrument;
   i.instrument_id = ++s.head.last_instrument_id;
+  i.converted_at_trade_id = 0;
+  schedule_expiry(s, i);
   out.emit(InstrumentChanged{1, s.add_listing(i)->instrument});
 }
-constexpr uint32_t kAllFields = (1u << 16) - 1, kReferencePrice = 1u << 11;
+constexpr uint32_t kBasicFields = (1u << 16) - 1, kAllFields = (1u << 28) - 1;
+constexpr uint32_t kSymbolField = 1u << 1, kReferencePrice = 1u << 11;
 // `former` with the fields of the mask as in `changed`, bit n the n-th field; the id is never taken.
 inline Instrument masked(const Instrument& former, const Instrument& changed, uint32_t mask) {
   Instrument i = former;
@@ -82,6 +53,18 @@ inline Instrument masked(const Instrument& former, const Instrument& changed, ui
   take(i.contract_multiplier, changed.contract_multiplier);
   take(i.stp_default, changed.stp_default);
   take(i.status, changed.status);
+  take(i.base_asset, changed.base_asset);
+  take(i.haircut_bp, changed.haircut_bp);
+  take(i.price_decimals, changed.price_decimals);
+  take(i.price_offset, changed.price_offset);
+  take(i.min_order_notional, changed.min_order_notional);
+  take(i.allocation, changed.allocation);
+  take(i.short_sale_rule, changed.short_sale_rule);
+  take(i.isin, changed.isin);
+  take(i.expiry_ts_ns, changed.expiry_ts_ns);
+  take(i.option, changed.option);
+  take(i.bond, changed.bond);
+  take(i.tick_table, changed.tick_table);
   return i;
 }
 // The first changed field that says what a unit is worth, or none.
@@ -108,10 +91,16 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   if (!l) return refuse(R::UNKNOWN_SYMBOL_, std::string(c.instrument.symbol));
   const Instrument& former = l->instrument;
   if (l->is_retired()) return refuse(R::INSTRUMENT_RETIRED_, l->symbol);
-  if (c.mask < 1 || c.mask > kAllFields) return refuse(R::INVALID_FIELD_, "mask");
+  bool is_rules_9 = s.rules_version >= kRules9;
+  if (c.mask < 1 || c.mask > (is_rules_9 ? kAllFields : kBasicFields))
+    return refuse(R::INVALID_FIELD_, "mask");
   const Instrument i = masked(former, c.instrument, c.mask);
-  if (i.symbol != former.symbol) return refuse(R::INVALID_FIELD_, "symbol");
-  std::string fault = fault_of(i);
+  if (i.symbol != former.symbol) {
+    if (!is_rules_9 || c.mask != kSymbolField) return refuse(R::INVALID_FIELD_, "symbol");
+    if (s.instrument_ids.contains(i.symbol)) return refuse(R::SYMBOL_EXISTS_, std::string(i.symbol));
+  }
+  std::string fault = fault_of(i, s.rules_version);
+  if (fault.empty()) fault = terms_fault(s, i, &former);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
   if (i == former && !names_closing_price(*l, c)) return refuse(R::NO_CHANGE_);
   const char* with_positions = changed_units(i, former);
@@ -120,11 +109,13 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
     Line* line = a->find(i.instrument_id);
     held |= line && line->qty;
   }
-  if (held && with_positions) return refuse(R::POSITIONS_EXIST_, with_positions);
+  if (held && with_positions &&
+      !(former.option.underlying_id && std::string_view(with_positions) == "contract_multiplier"))
+    return refuse(R::POSITIONS_EXIST_, with_positions);
   if (held && ends_future(i) && !l->last_price && !i.reference_price)
     return refuse(R::POSITIONS_EXIST_, "reference_price");
   if (l->open_count) {
-    if (i.tick_size != former.tick_size) return refuse(R::OPEN_ORDERS_EXIST_, "tick_size");
+    if (i.tick_size != former.tick_size && !is_rules_9) return refuse(R::OPEN_ORDERS_EXIST_, "tick_size");
     if (i.lot_size != former.lot_size) return refuse(R::OPEN_ORDERS_EXIST_, "lot_size");
     if (with_positions) return refuse(R::OPEN_ORDERS_EXIST_, with_positions);
   }
@@ -132,31 +123,34 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
 }
 inline std::vector<Order*> ended_by(State& s, const UpdateInstrument& c) {
   Listing* l = s.listing(c.instrument.instrument_id);
-  bool retires = masked(l->instrument, c.instrument, c.mask).status == InstrumentStatus::RETIRED_;
-  return retires ? s.select(0, 0, l->id(), 0) : std::vector<Order*>();
+  const Instrument now = masked(l->instrument, c.instrument, c.mask);
+  if (now.status == InstrumentStatus::RETIRED_) return s.select(0, 0, l->id(), 0);
+  return outdated_orders(s, now, l->instrument);
 }
 inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   Listing* l = s.listing(c.instrument.instrument_id);
-  std::vector<Order*> ended = ended_by(s, c);
-  const Instrument now = masked(l->instrument, c.instrument, c.mask);
+  const Instrument former = l->instrument;
+  Instrument now = masked(former, c.instrument, c.mask);
+  if (converts(now, former)) now.converted_at_trade_id = s.head.last_trade_id;
   bool is_closing_price = names_closing_price(*l, c);
   if (is_closing_price) {
     l->session.has_traded = false;
     l->session.auction_close = 0;
     l->session.late.clear();
   }
-  if (changed_units(now, l->instrument)) s.trades.finish(l->id());
+  if (converts(now, former) || changed_units(now, former)) s.trades.finish(l->id());
   if (now.reference_price != l->instrument.reference_price && !l->session.has_traded) {
     l->session.trail.clear();
     l->session.dynamic_base = 0;
   }
   s.put_instrument(l, now);
   out.emit(InstrumentChanged{0, l->instrument});
+  apply_terms(s, out, *l, former, c.operator_);
   if (is_closing_price) publish_closing_price(out, *l);
   s.calls_touched.insert(l->id());
   schedule_sweep(s);
   if (!l->is_retired()) return;
-  cancel_all(s, out, ended, CancelReason::INSTRUMENT_RETIRED_);
+  cancel_all(s, out, s.select(0, 0, l->id(), 0), CancelReason::INSTRUMENT_RETIRED_);
   drop_schedule(s, *l);
   Why why{c.operator_, "retired"};
   if (l->phase != Phase::CLOSED_) move(s, out, *l, Phase::CLOSED_, why);
@@ -171,12 +165,13 @@ inline void add_account(State& s, Emitter& out, uint32_t member_id, std::string_
 }
 inline Verdict judge(State& s, const CreateMember& c) {
   if (!is_name(c.name)) return refuse(R::INVALID_NAME_, "name");
+  if (!c.lei.empty() && !is_lei(c.lei)) return refuse(R::INVALID_FIELD_, "lei");
   if (s.member_ids.contains(c.name)) return refuse(R::NAME_EXISTS_, std::string(c.name));
   Verdict v = next_id(s.head.last_account_id, "accounts");
   return v.reason ? v : next_id(s.head.last_member_id, "members");
 }
 inline void effect(State& s, Emitter& out, const CreateMember& c) {
-  Member m{++s.head.last_member_id, c.name, Standing::ACTIVE_};
+  Member m{++s.head.last_member_id, c.name, Standing::ACTIVE_, c.lei};
   s.put_member(m);
   out.emit(MemberChanged{1, m});
   add_account(s, out, m.member_id, c.name);
@@ -187,11 +182,16 @@ inline Verdict judge_standing(int former, int standing, uint32_t target_id) {
 }
 inline Verdict judge(State& s, const UpdateMember& c) {
   MemberEntry* m = s.member(c.member_id);
-  return m ? judge_standing(m->row.standing, c.standing, c.member_id) : refuse(R::UNKNOWN_MEMBER_);
+  if (!m) return refuse(R::UNKNOWN_MEMBER_);
+  int standing = m->row.standing;
+  if (c.lei.empty()) return judge_standing(standing, c.standing, c.member_id);
+  if (!is_lei(c.lei)) return refuse(R::INVALID_FIELD_, "lei");
+  return judge_standing(c.lei == m->lei ? standing : 0, c.standing ? c.standing : standing, c.member_id);
 }
 inline void effect(State& s, Emitter& out, const UpdateMember& c) {
   MemberEntry* m = s.member(c.member_id);
-  m->row.standing = c.standing;
+  if (c.standing) m->row.standing = c.standing;
+  if (!c.lei.empty()) m->row.lei = m->lei = c.lei;
   out.emit(MemberChanged{0, m->row});
 }
 inline Verdict judge(State& s, const CreateAccount& c) {

@@ -9,7 +9,8 @@ inline std::vector<Listing*> in_scope(const State& s, uint32_t instrument_id, in
   if (instrument_id) return {s.listing(instrument_id)};
   std::vector<Listing*> found;
   for (Listing* l : s.all_listings())
-    if ((!asset_class || l->instrument.asset_class == asset_class) && !l->is_retired())
+    if ((!asset_class || l->instrument.asset_class == asset_class) && !l->is_retired() &&
+        !l->is_expired(s.now_ns()))
       found.push_back(l);
   return found;
 }
@@ -22,6 +23,7 @@ inline Verdict refuse_listing(const State& s, uint32_t instrument_id) {
   Listing* l = s.listing(instrument_id);
   if (!l) return refuse(R::UNKNOWN_SYMBOL_);
   if (l->is_retired()) return refuse(R::INSTRUMENT_RETIRED_, l->symbol);
+  if (l->is_expired(s.now_ns())) return refuse(R::INSTRUMENT_EXPIRED_, l->symbol);
   return permit(instrument_id);
 }
 

@@ -37,7 +37,8 @@ inline TradingRules default_rules(uint32_t instrument_id) {
 // The trades of one minute: base units, and price times quantity.
 struct LateMinute {
   uint64_t minute, first_trade_id;
-  u128 qty, value;
+  u128 qty;
+  Int256 value;
 };
 
 // What an instrument remembers of its calls, halts, schedule and protection; 0 = none.

@@ -16,7 +16,8 @@ enum : int {
   MARGIN_SWEEP = 20,
   LIQUIDATION = 21,
   DARK_CROSS = 30,
-  DARK_HOLD = 31
+  DARK_HOLD = 31,
+  EXPIRY = 40
 };
 }
 

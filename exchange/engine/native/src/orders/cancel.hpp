@@ -80,6 +80,7 @@ inline void mass_cancel(State& s, Emitter& out, const MassCancel& c, const Origi
   }
   remember(s, nullptr, origin, EventKind::MASS_CANCELED_, 0, 0, "", nullptr);
   auto orders = s.select(c.member_id, c.account_id, c.instrument_id, c.side);
+  if (c.quotes_only) std::erase_if(orders, [](Order* o) { return !(o->flags & OrderFlag::QUOTE_); });
   out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side,
                         static_cast<uint32_t>(orders.size()), c.cl_ord_id});
   cancel_all(s, out, orders, CancelReason::MASS_CANCEL_);

@@ -44,6 +44,7 @@ inline Reason refuse_changed_terms(const Listing& l, const Order* o, int64_t ord
   if (c.display_qty && (o->is_dark() || o->ord_type == OrdType::STOP_ ||
                         o->ord_type == OrdType::TRAILING_STOP_))
     return R::INVALID_COMBINATION_;
+  if (o->is_exit()) return R::INVALID_BRACKET_;
   if (is_invalid_display_qty(i, std::min(display, order_qty), order_qty))
     return R::INVALID_DISPLAY_QTY_;
   return 0;

@@ -19,6 +19,7 @@ inline int64_t price_taken(const State& s, Listing& l, int side, int64_t price, 
 inline int64_t price_beside(const Listing& l, int side, int64_t taken) {
   i128 tick = l.instrument.tick_size;
   i128 price = side == Side::BUY_ ? (taken - 1) / tick * tick : (taken / tick + 1) * tick;
+  price = on_tick_table(l.instrument, price, side);
   return is_valid_price(l, price) ? static_cast<int64_t>(price) : 0;
 }
 
@@ -82,7 +83,7 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
     if (o->order_qty == entered_qty) s.set_price(o, 0);
     converts = false;
   }
-  bool never_rests = o->time_in_force == TimeInForce::IOC_ || !(o->price || waits);
+  bool never_rests = o->time_in_force == TimeInForce::IOC_ || (!o->price && (!waits || o->extras().budget));
   if (never_rests || (converts && !o->cum_qty))
     cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   else

@@ -1,7 +1,8 @@
 // R3, R4: a new order, from the repeat check to its place in the market.
 #pragma once
 
-#include "orders/validation.hpp"
+#include "orders/brackets.hpp"
+#include "orders/quotes.hpp"
 #include "orders/retries.hpp"
 
 namespace lockstep {
@@ -37,7 +38,9 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   OrderTerms& t = extras.terms;
   if (is_trailing(o->ord_type)) t.stop_price = first_stop_price(l, o->side, t);
   if (!o->price) s.amend(o, [&] { extras.set_reach(reach_of(s, l, *o, t)); });
-  if (!t.oco_cl_ord_id.empty())
+  if (o->is_exit())
+    suspend_exit(s, o);
+  else if (!t.oco_cl_ord_id.empty())
     s.link(o, s.orders.find(s.names->find(o->member_id, t.oco_cl_ord_id)->order_id));
 }
 
@@ -47,11 +50,8 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   remember(s, nullptr, origin, EventKind::REJECTED_, reason, 0, "", &refused);
   out.emit(Rejected{static_cast<uint16_t>(reason), refused});
 }
-// A function of its own: behind forty ways to be refused the compiler takes this for code that
-// hardly ever runs, and makes it small instead of fast.
-[[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
-                                                       const OrderTerms& terms,
-                                                       const Origin& origin) {
+[[gnu::always_inline]] inline Order* acknowledge(State& s, Emitter& out, const NewOrder& c,
+                                                 const OrderTerms& terms, const Origin& origin) {
   Listing& l = *s.listings[c.instrument_id - 1];
   Order* o = accept(s, l, c, origin.session_id);
   take_token(s, o->member_id, origin.session_id);
@@ -60,16 +60,55 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
   if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+  return o;
+}
+
+[[gnu::always_inline]] inline void start_order(State& s, Emitter& out, Order* o) {
+  if (o->is_suspended()) [[unlikely]] return;
   if (is_stop(o->ord_type))
-    place_stop(s, out, l, o);
+    place_stop(s, out, s.at(o), o);
   else
-    enter(s, out, l, o);
+    enter(s, out, s.at(o), o);
+}
+
+// A function of its own: behind forty ways to be refused the compiler takes this for code that
+// hardly ever runs, and makes it small instead of fast.
+[[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
+                                                       const OrderTerms& terms,
+                                                       const Origin& origin) {
+  start_order(s, out, acknowledge(s, out, c, terms, origin));
+}
+
+// A quote, an order for a cash amount, or one that was refused for `reason` and may yet be affordable.
+[[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c,
+                                                const OrderTerms& terms, const Origin& origin,
+                                                Reason reason) {
+  std::vector<Canceled> replaced;
+  if (c.flags & OrderFlag::QUOTE_) replaced = withdraw_replaced_quotes(s, c, origin);
+  NewOrder sized = c;
+  Reason if_empty = terms.cash_qty ? size_by_cash(s, sized, terms) : 0;
+  if (!reason) reason = refuse_new_order(s, sized, origin, terms);
+  if (if_empty && reason == R::INVALID_QUANTITY_) reason = if_empty;
+  MarketCost cost = affordable_cost(s, sized, terms, reason);
+  Order* o = !reason || cost.qty ? acknowledge(s, out, sized, terms, origin) : nullptr;
+  if (!o) reject_new_order(s, out, c, origin, reason);
+  for (const Canceled& event : replaced) out.emit(event);
+  if (!o) return;
+  if (cost.qty) {
+    s.extras_of(o).budget = static_cast<u128>(cost.value);
+    s.extras_of(o).cap_price = cost.last_price;
+  } else if (terms.cash_qty && o->is_buy()) {
+    s.extras_of(o).budget = terms.cash_qty / s.at(o).scale64;
+  }
+  start_order(s, out, o);
 }
 inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
                       const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
+  if (c.flags & OrderFlag::QUOTE_ || terms.cash_qty) [[unlikely]]
+    return new_unusual_order(s, out, c, terms, origin, 0);
   if (Reason reason = refuse_new_order(s, c, origin, terms))
-    return reject_new_order(s, out, c, origin, reason);
+    return new_unusual_order(s, out, c, terms, origin, reason);
   take_new_order(s, out, c, terms, origin);
 }
 

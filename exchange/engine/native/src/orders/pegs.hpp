@@ -13,6 +13,7 @@ inline int64_t held_back(Listing& l, int side, int64_t price) {
   } else if (best && price <= best) {
     found = (static_cast<i128>(best) / tick + 1) * tick;
   }
+  found = on_tick_table(l.instrument, found, side);
   return is_valid_price(l, found) ? static_cast<int64_t>(found) : 0;
 }
 inline int64_t peg_price(const Listing& l, const Order* o, int64_t bid, int64_t ask) {
@@ -38,6 +39,7 @@ inline int64_t peg_price(const Listing& l, const Order* o, int64_t bid, int64_t 
     price = std::max<i128>(price, t.peg_limit);
     if (o->cap_price()) price = std::max(price, ceil_div(o->cap_price(), tick) * tick);
   }
+  if (!o->is_midpoint()) price = on_tick_table(l.instrument, price, o->side);
   return is_valid_price(l, price) ? static_cast<int64_t>(price) : 0;
 }
 inline void place_peg(State& s, Emitter& out, Listing& l, Order* o, int64_t price) {

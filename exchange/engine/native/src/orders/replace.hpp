@@ -15,6 +15,9 @@ struct Replacement {
 
   bool keeps_terms() const { return price == order->price && terms == order->terms(); }
   bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty; }
+  bool names_prices() const {
+    return command.price || changed.stop_price || changed.trail || changed.peg_offset || changed.peg_limit;
+  }
 };
 inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t session_id,
                                      Order* o) {
@@ -76,10 +79,14 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
 }
 inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
   if (Reason why = refuse_replace_in(l.phase, r.is_reduction())) return why;
-  if (r.order_qty < 1 || r.order_qty > kQtyMax) return R::INVALID_QUANTITY_;
+  if (r.order->is_suspended()) return R::ORDER_SUSPENDED_;
+  if (!r.changed.price_scaled != !l.scale_flag && r.names_prices()) return R::PRICE_SCALE_MISMATCH_;
+  if (r.order_qty < 1 || r.order_qty > l.qty_ceiling()) return R::INVALID_QUANTITY_;
   if (r.order_qty % l.instrument.lot_size) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
   if (Reason why = refuse_new_price(l, r)) return why;
   if (Reason why = refuse_changed_terms(l, r.order, r.order_qty, r.changed)) return why;
+  if (l.has_entry_rules)
+    if (Reason why = refuse_reentry(s, l, *r.order, r.order_qty, r.price)) return why;
   if (Reason why = refuse_worse(s, l, r)) return why;
   if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id))
     return why;

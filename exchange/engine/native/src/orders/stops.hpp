@@ -1,7 +1,7 @@
 // R4.7: stops and trailing stops.
 #pragma once
 
-#include "risk/pre_trade.hpp"
+#include "orders/market_cost.hpp"
 
 namespace lockstep {
 
@@ -35,15 +35,20 @@ inline void keep_in_band(State& s, Emitter& out, Listing& l, Order* o) {
   if (o->is_buy() != (o->price > reference)) return;
   int64_t end = band.end(o->side);
   i128 price = o->is_buy() ? end / tick * tick : ceil_div(end, tick) * tick;
-  if (price < 1 || !band.holds(price)) return;
+  price = on_tick_table(l.instrument, price, o->side);
+  if (!is_valid_price(l, price)) return;
   s.set_price(o, static_cast<int64_t>(price));
   out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
 }
 inline void release(State& s, Emitter& out, Listing& l, Order* o, int64_t price) {
   o->is_waiting = false;
   o->last_ts_ns = s.now_ns();
-  if (!o->price)
-    s.amend(o, [&] { s.extras_of(o).set_reach(reach_at_release(s, l, *o)); });
+  if (!o->price) {
+    Reach r = release_reach(s, l, *o);
+    s.amend(o, [&] { s.extras_of(o).set_reach(r); });
+  } else if (i128 on_table = on_tick_table(l.instrument, o->price, o->side); on_table <= kPriceMax) {
+    s.set_price(o, static_cast<int64_t>(on_table));  // a trailing limit moves in the smallest tick
+  }
   out.emit(Triggered{price, o->state()});
   keep_in_band(s, out, l, o);
   enter(s, out, l, o);

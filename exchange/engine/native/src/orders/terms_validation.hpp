@@ -9,7 +9,7 @@ inline constexpr int64_t kTranchesMax = 1'000;
 inline constexpr uint32_t kContingentMax = 100;  // of one account in one instrument (R3.5)
 
 inline bool is_invalid_stop_price(const Instrument& i, int64_t price) {
-  return price < 1 || price > kPriceMax || price % i.tick_size;
+  return price < 1 || price > kPriceMax || price % tick_at(i, price);
 }
 inline bool is_invalid_trail(const Instrument& i, int64_t trail, int unit) {
   if (unit == TrailUnit::BASIS_POINTS_) return trail < 1 || trail >= kWholeBp;

@@ -4,7 +4,8 @@
 #include "book/all_or_none.hpp"
 #include "orders/pegs.hpp"
 #include "orders/reduce_only.hpp"
-#include "orders/stops.hpp"
+#include "orders/brackets.hpp"
+#include "orders/quotes.hpp"
 
 namespace lockstep {
 
@@ -39,13 +40,22 @@ inline void follow_listing(State& s, Emitter& out, Listing& l) {
     s.calls_touched.insert(instrument_id);
   }
 }
+[[gnu::noinline]] inline void follow_quotes_and_brackets(State& s, Emitter& out) {
+  pull_tripped_quotes(s, out);
+  follow_brackets(s, out);
+  follow_many(s, out);
+}
+
 [[gnu::always_inline]] inline void follow(State& s, Emitter& out) {
   if (!s.moved.empty()) [[unlikely]] follow_positions(s, out);
+  if (!s.quotes.tripped.empty()) [[unlikely]] pull_tripped_quotes(s, out);
   bool is_alone = s.dark_touched.empty() && !out.holds_any();
   if (is_alone && s.dirty.is_single()) [[likely]]
     follow_listing(s, out, s.at(s.dirty.front()));
   else if (!is_alone || !s.dirty.empty())
     follow_many(s, out);
+  while (s.brackets.touched.size() | s.quotes.tripped.size()) [[unlikely]]
+    follow_quotes_and_brackets(s, out);
   if (!s.moved.empty()) [[unlikely]] s.moved.clear();
   if (!s.dark_touched.empty()) [[unlikely]] publish_interest(s, out);
 }

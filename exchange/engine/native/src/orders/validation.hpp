@@ -2,6 +2,7 @@
 #pragma once
 
 #include "orders/incoming.hpp"
+#include "orders/entry_rules.hpp"
 #include "control/phase_table.hpp"
 #include "orders/terms_validation.hpp"
 
@@ -57,17 +58,18 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
 }
 
 [[gnu::always_inline]] inline Reason refuse_fields(State& s, Listing& l, const NewOrder& o) {
-  constexpr int flags = OrderFlag::POST_ONLY_ | OrderFlag::HIDDEN_ | OrderFlag::ALL_OR_NONE_ |
-                        OrderFlag::REDUCE_ONLY_ | OrderFlag::POST_ONLY_REPRICE_ |
-                        OrderFlag::DARK_BOOK_;
   if (is_restricted(s, o.member_id, o.account_id, o.instrument_id)) return R::RESTRICTED_;
   if (o.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
   if (!is_Side(o.side)) return R::INVALID_SIDE_;
   if (!is_OrdType(o.ord_type)) return R::ORD_TYPE_NOT_SUPPORTED_;
   if (!is_TimeInForce(o.time_in_force)) return R::TIME_IN_FORCE_NOT_SUPPORTED_;
-  if (o.flags & ~flags) return R::INSTRUCTION_NOT_SUPPORTED_;
+  if ((o.flags & ~kFlagsOfRules8) != l.scale_flag) [[unlikely]] {
+    if (o.flags & ~kAllFlags || s.rules_version < kRules9) return R::INSTRUCTION_NOT_SUPPORTED_;
+    if ((o.flags & OrderFlag::PRICE_SCALED_) != l.scale_flag) return R::PRICE_SCALE_MISMATCH_;
+  }
   if (o.stp && !is_StpMode(o.stp)) return R::INVALID_STP_MODE_;
-  if (o.order_qty < 1 || o.order_qty > kQtyMax) return R::INVALID_QUANTITY_;
+  if (o.order_qty < 1 || (o.order_qty > kQtyMax && o.order_qty > l.qty_ceiling()))
+    return R::INVALID_QUANTITY_;
   if (l.instrument.lot_size != 1 && o.order_qty % l.instrument.lot_size)
     return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
   bool priced = o.ord_type == OrdType::LIMIT_ || o.ord_type == OrdType::STOP_LIMIT_ ||
@@ -139,15 +141,19 @@ inline Reason refuse_new_order(State& s, const NewOrder& o, const Origin& origin
   Listing* l = s.listing(o.instrument_id);
   if (!l) return R::UNKNOWN_SYMBOL_;
   if (l->is_retired()) return R::INSTRUMENT_RETIRED_;
-  if (Reason r = refuse_new_in(l->phase, o.time_in_force, o.flags)) return r;
+  if (Reason r = refuse_new_in(l->phase, o.time_in_force, o.flags))
+    return l->is_expired(s.now_ns()) ? R::INSTRUMENT_EXPIRED_ : r;
   if (Reason r = refuse_fields(s, *l, o)) return r;
   bool plain_flags = o.flags == 0 || o.flags == OrderFlag::POST_ONLY_ ||
                      o.flags == OrderFlag::POST_ONLY_REPRICE_;
   bool plain_type = o.ord_type == OrdType::LIMIT_ || o.ord_type == OrdType::MARKET_;
   if (!plain_flags || !plain_type || has_terms(t)) {
     if (Reason r = refuse_terms(s, *l, o, t)) return r;
+    if (Reason r = refuse_entry(s, *l, o, t)) return r;
   } else if (o.flags && is_excluded(o, t)) {
     return R::INVALID_COMBINATION_;
+  } else if (l->has_entry_rules) {
+    if (Reason r = refuse_entry(s, *l, o, t)) return r;
   }
   if (is_rate_exceeded(s, o.member_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
   if (is_trailing(o.ord_type)) [[unlikely]] return refuse_trailing_stop(s, *l, o, t, origin);

@@ -21,6 +21,12 @@ struct Judgement {
 // orders count for nothing here.
 inline Judgement judge_margin(State& s, uint32_t account_id, const std::string& currency) {
   uint32_t currency_id = s.currency_id(currency);
+  if (s.has_cross_margin) {
+    Collateral pool = collateral(s, account_id, currency_id);
+    bool is_margin = s.margin_accounts.contains(account_id);
+    Int256 required = is_margin ? pool.maintenance(s.account(account_id)->limits) : Int256();
+    return {pool.equity, required, required > Int256() && pool.equity < required};
+  }
   Int256 equity = s.balance(account_id, currency_id), gross;
   for (const Line* line : s.account(account_id)->lines()) {
     if (!line->qty) continue;
@@ -59,15 +65,38 @@ inline void end_margin_call(State& s, Emitter& out, uint32_t account_id,
   if (!others) s.timers.erase({deadline, TimerKind::LIQUIDATION, account_id});
   tell_margin_call(s, out, account_id, currency, status);
 }
+// Whether a margin call in a currency covers an instrument.
+inline bool is_called(State& s, const std::string& currency, const Listing& l) {
+  return l.currency == currency || root_of(s, l.currency_id) == root_of(s, s.currency_id(currency));
+}
+
+// The pairs and signed quantities to sell that turn an account's assets into the root currency.
+// The farthest asset comes first, and each balance is read when its turn comes.
+template <class F>
+void each_conversion(State& s, uint32_t account_id, const std::string& currency, F&& f) {
+  const std::vector<uint32_t>& assets = asset_links(s).order;
+  for (auto asset = assets.rbegin(); asset != assets.rend(); ++asset) {
+    Listing* pair = link_of(s, *asset)->pair;
+    Int256 balance = s.balance(account_id, *asset);
+    if (!pair || !balance || !is_called(s, currency, *pair)) continue;
+    bool is_base = *asset == pair->base_id;
+    u128 unit = is_base ? pair->base_scale : static_cast<u128>(pair->mark()) * pair->scale64;
+    i128 qty = unit ? min(floor_div(abs(balance), unit), kLargeQtyMax).w[0] : 0;
+    if (qty >= pair->instrument.lot_size) f(*pair, is_base != balance.negative() ? qty : -qty);
+  }
+}
+
 // Whether an order could make a position in the currency smaller, now or later.
 inline bool can_close(State& s, uint32_t account_id, const std::string& currency) {
   for (Line* line : s.account(account_id)->lines()) {
     const Listing& l = *s.listing(line->instrument_id);
     i128 qty = line->qty;
     bool is_whole = (qty < 0 ? -qty : qty) >= l.instrument.lot_size;
-    if (l.currency == currency && !l.is_retired() && is_whole) return true;
+    if (is_whole && is_called(s, currency, l) && !l.is_retired() && !l.is_expired(s.now_ns())) return true;
   }
-  return false;
+  bool can_convert = false;
+  each_conversion(s, account_id, currency, [&](Listing&, i128) { can_convert = true; });
+  return can_convert;
 }
 
 // Closes no position before a time.
@@ -88,7 +117,9 @@ inline void sweep(State& s, Emitter& out) {
     for (const Line* line : s.account(account_id)->lines()) prefetch(line);
     for (auto& [key, deadline] : calls_of(s, account_id)) currencies.insert(key.second);
     for (Line* line : s.account(account_id)->lines())
-      if (line->qty) currencies.insert(s.listing(line->instrument_id)->currency);
+      if (line->qty) currencies.insert(s.currencies[root_of(s, s.at(line->instrument_id).currency_id)]);
+    for (auto& [asset, amount] : s.account(account_id)->cash)
+      if (amount && link_of(s, asset)) currencies.insert(s.currencies[root_of(s, asset)]);
     for (auto& currency : currencies) {
       Judgement j = judge_margin(s, account_id, currency);
       auto call = s.calls.find({account_id, currency});
@@ -110,11 +141,10 @@ inline void sweep(State& s, Emitter& out) {
 }
 
 // Enters the venue's order that closes a position.
-inline void force(State& s, Emitter& out, uint32_t account_id, uint32_t instrument_id) {
-  int side = s.position(account_id, instrument_id) > 0 ? Side::SELL_ : Side::BUY_;
-  Listing& l = *s.listing(instrument_id);
-  i128 room = room_to_reduce(s, account_id, instrument_id, side);
-  i128 most = kQtyMax - kQtyMax % l.instrument.lot_size;
+inline void force(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
+  int side = position > 0 ? Side::SELL_ : Side::BUY_;
+  i128 room = room_to_reduce(l, position, side);
+  i128 most = l.qty_ceiling() - l.qty_ceiling() % l.instrument.lot_size;
   auto order_qty = static_cast<int64_t>(std::min(room, most));
   if (!order_qty) return;
   uint32_t member_id = s.account(account_id)->row.member_id;
@@ -123,7 +153,7 @@ inline void force(State& s, Emitter& out, uint32_t account_id, uint32_t instrume
   NewOrder c;
   c.member_id = member_id;
   c.account_id = account_id;
-  c.instrument_id = instrument_id;
+  c.instrument_id = l.id();
   c.side = static_cast<uint8_t>(side);
   c.ord_type = OrdType::MARKET_;
   c.time_in_force = TimeInForce::IOC_;
@@ -144,11 +174,12 @@ inline bool may_reduce(State& s, const Order& o) {
   Listing& l = *s.listing(o.instrument_id);
   // The venue's order is as large as the position, and may meet what this one is too small for.
   i128 room = room_to_reduce(s, o.account_id, o.instrument_id, o.side);
-  int64_t qty = static_cast<int64_t>(std::min<i128>(room, kQtyMax));
+  int64_t qty = static_cast<int64_t>(std::min<i128>(room, kLargeQtyMax));
   bool is_met = price_taken(s, l, o.side, reach_of_forced(l, o.side), qty);
   if (l.phase == Phase::CONTINUOUS_ && is_met) return false;
   const Line& held = s.line(o.account_id, o.instrument_id);
-  return o.is_buy() ? held.buy_qty <= -held.qty : held.sell_qty <= held.qty;
+  i128 position = held_qty(s, o.account_id, l);
+  return o.is_buy() ? held.buy_qty <= -position : held.sell_qty <= position;
 }
 // Timer LIQUIDATION: the calls of an account whose deadline has come.
 inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
@@ -162,7 +193,7 @@ inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
     }
     std::vector<Order*> orders = s.select(0, account_id, 0, 0);
     std::erase_if(orders, [&](Order* o) {
-      return s.listing(o->instrument_id)->currency != currency || may_reduce(s, *o);
+      return !is_called(s, currency, s.at(o)) || may_reduce(s, *o);
     });
     for (Order* o : orders) cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
     std::vector<std::pair<Int256, uint32_t>> sized;
@@ -173,10 +204,14 @@ inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
     std::sort(sized.begin(), sized.end());
     for (auto& [size, instrument_id] : sized) {
       Listing& l = *s.listing(instrument_id);
-      if (l.currency != currency || l.phase != Phase::CONTINUOUS_) continue;
+      if (!is_called(s, currency, l) || l.phase != Phase::CONTINUOUS_) continue;
       if (!judge_margin(s, account_id, currency).is_deficient) break;
-      force(s, out, account_id, instrument_id);
+      force(s, out, account_id, l, s.position(account_id, instrument_id));
     }
+    each_conversion(s, account_id, currency, [&](Listing& pair, i128 qty) {
+      if (pair.phase == Phase::CONTINUOUS_ && judge_margin(s, account_id, currency).is_deficient)
+        force(s, out, account_id, pair, qty);
+    });
     if (!judge_margin(s, account_id, currency).is_deficient)
       end_margin_call(s, out, account_id, currency, MarginCallStatus::LIQUIDATED_);
     else if (can_close(s, account_id, currency))

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "risk/rate.hpp"
-#include "risk/price_protection.hpp"
+#include "risk/pair_funds.hpp"
 #include "risk/restrict.hpp"
 #include "accounts/trade_booking.hpp"
 
@@ -23,9 +23,10 @@ struct Ask {
 };
 
 // Whether it adds quantity that, with the open orders of its side, closes no position.
-inline bool opens(const Line& line, const Change& c) {
-  if (c.side == Side::BUY_) return c.qty > 0 && line.buy_qty + c.qty > -line.qty;
-  return c.qty > 0 && line.sell_qty + c.qty > line.qty;
+[[gnu::always_inline]] inline bool opens(const State& s, const Ask& ask, const Line& line) {
+  const Change& c = ask.change;
+  i128 closable = c.side == Side::BUY_ ? -line.qty : line.qty;
+  return c.qty > 0 && open_qty(s, ask.account_id, line, c.side) + c.qty > closable;
 }
 
 // A quantity limit in base units of `l`. A displayed one counts millionths of a displayed unit.
@@ -44,8 +45,8 @@ inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& 
   const Change& c = ask.change;
   Line& line = s.line(ask.account_id, c.instrument_id);
   if (limits.max_position && c.qty > 0) {
-    i128 worst = c.side == Side::BUY_ ? line.qty + line.buy_qty + c.qty
-                                      : line.sell_qty + c.qty - line.qty;
+    i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
+    i128 worst = open_qty(s, ask.account_id, line, c.side) + c.qty + (c.side == Side::BUY_ ? held : -held);
     bool is_displayed = limits.flags & AccountFlag::DISPLAY_POSITION_;
     if (worst > base_limit(limits.max_position, is_displayed, ask.listing))
       return R::POSITION_LIMIT_EXCEEDED_;
@@ -55,24 +56,9 @@ inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& 
       static_cast<i128>(ask.order_qty) * kBasisPoints >
           static_cast<i128>(adv->second) * limits.adv_bp)
     return R::MARKET_IMPACT_TOO_LARGE_;
-  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && opens(line, c))
+  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && opens(s, ask, line))
     return R::ACCOUNT_TYPE_NOT_ALLOWED_;
   return 0;
-}
-
-// Whether an account with a type owes money, or lacks margin, in any other currency.
-inline bool owes_elsewhere(State& s, uint32_t account_id, uint32_t currency) {
-  const AccountLimits* limits = limits_of(s, account_id);
-  if (!limits || !limits->account_type) return false;
-  bool is_margin = limits->account_type == AccountType::MARGIN_;
-  auto owes_in = [&](const auto& by_currency) {
-    if (by_currency.first == currency) return false;
-    Worth w = appraise(s, account_id, by_currency.first);
-    Int256 required = is_margin ? share(w.gross, margins_bp(*limits).second) : Int256();
-    return w.equity < required || (w.cash.negative() && !is_margin);
-  };
-  const AccountEntry& a = valued(s, account_id);
-  return std::ranges::any_of(a.cash, owes_in) || std::ranges::any_of(a.totals, owes_in);
 }
 
 inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask,
@@ -82,7 +68,7 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
   bool is_margin = limits.account_type == AccountType::MARGIN_;
   Line& line = s.line(ask.account_id, c.instrument_id);
   auto owes = [&] { return owes_elsewhere(s, ask.account_id, ask.listing.currency_id); };
-  bool is_called = !s.calls.empty() && s.calls.contains({ask.account_id, ask.listing.currency});
+  bool is_called = is_in_margin_call(s, ask.account_id, ask.listing.currency_id);
   if (raises && (is_called || (is_margin && owes())))
     return R::ACCOUNT_IN_MARGIN_CALL_;
   // Losses are on credit too: else a friend could win the limit again and again.
@@ -95,14 +81,15 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
     if (buys_back ? then.reserved() > then.cash : then.reserved() + then.owed > then.cash || owes())
       return R::INSUFFICIENT_CASH_;
   }
-  if (cash && c.side != Side::BUY_ && opens(line, c))
+  if (cash && c.side != Side::BUY_ && opens(s, ask, line))
     return R::INSUFFICIENT_POSITION_;
   if (is_margin && raises && then.equity - then.fees < share(then.worst, margins_bp(limits).first))
     return R::INSUFFICIENT_MARGIN_;
   if (limits.concentration_bp && raises &&
       times(then.worst_of_one, kBasisPoints) > times(then.equity, limits.concentration_bp))
     return R::CONCENTRATION_EXCEEDED_;
-  if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises) {
+  if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises &&
+      (s.rules_version < kRules9 || ask.listing.currency == "USD")) {
     uint64_t count = 0;
     for (auto& [day, n] : s.account(ask.account_id)->day_trades) count += n;
     Int256 least = Int256(int64_t{25'000}) * Int256(int64_t{1'000'000'000'000'000'000});
@@ -116,8 +103,16 @@ inline Reason refuse_exposure(State& s, const Ask& ask) {
   const AccountLimits* limits = limits_of(s, ask.account_id);
   if (!limits || ask.is_less()) return 0;
   if (Reason r = refuse_position(s, *limits, ask)) return r;
+  if (ask.listing.is_pair) return refuse_pair_funds(s, *limits, ask.change);
   Prospect then = appraise(s, ask.account_id, ask.change);
-  bool raises = then.is_worse || opens(s.line(ask.account_id, ask.change.instrument_id), ask.change);
+  bool raises = then.is_worse || opens(s, ask, s.line(ask.account_id, ask.change.instrument_id));
+  if (s.has_cross_margin && limits->account_type == AccountType::MARGIN_) {
+    Collateral whole = collateral(s, ask.account_id, ask.listing.currency_id, ask.change);
+    then.equity = whole.equity;
+    then.worst = whole.worst;
+    then.worst_of_one = whole.worst_of_one;
+    then.fees = whole.fees + whole.written_worst;
+  }
   return refuse_money(s, *limits, ask, then, raises);
 }
 
@@ -132,7 +127,25 @@ inline Open added(Open now, Open former, const Order* twin) {
           std::max(now.value, other.value) - std::max(former.value, other.value)};
 }
 
+// R8.9 to R8.13 for more quantity and value on the side of a NewOrder or an Order.
+template <class AnyOrder>
+Reason refuse_more(State& s, const AnyOrder& o, Open more) {
+  Listing& l = s.at(o.instrument_id);
+  Change change{l.id(), o.side, more.qty, product(more.value, l.scale64)};
+  return refuse_exposure(s, {o.member_id, o.account_id, l, static_cast<int64_t>(more.qty), change});
+}
+
+// A reduce-only order adds only what other such orders leave of the position.
+template <class AnyOrder>
+i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
+  if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]] return qty;
+  if (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_)) return qty;
+  i128 left = unexited_qty(s, o.account_id, s.line(o.account_id, o.instrument_id));
+  return std::min(qty, left) - std::min<i128>(left, 0);
+}
+
 inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
+  if (!t.parent_cl_ord_id.empty()) return 0;  // an exit is checked when it starts to work
   int64_t worst = reach_of(s, l, o, t).worst;
   Order* twin = nullptr;
   if (worst && !t.oco_cl_ord_id.empty()) {
@@ -141,7 +154,7 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
   }
   Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
   Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
-  Change change{o.instrument_id, o.side, more.qty, value};
+  Change change{o.instrument_id, o.side, within_position(s, o, twin, more.qty), value};
   return refuse_exposure(s, {o.member_id, o.account_id, l, o.order_qty, change});
 }
 
@@ -172,7 +185,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()},
                     s.twin_of(o));
   Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
-  Change change{o->instrument_id, o->side, more.qty, value};
+  Change change{o->instrument_id, o->side, within_position(s, *o, s.twin_of(o), more.qty), value};
   return refuse_exposure(s, {o->member_id, o->account_id, l, order_qty, change});
 }
 

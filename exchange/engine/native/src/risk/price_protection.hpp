@@ -69,7 +69,7 @@ Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& 
   }
   return {worst, cap};
 }
-// The reach of a stop without a price that was triggered: now, and not beyond its former.
+// The reach of a stop without a price that was triggered, before its funds are considered.
 // With a collar it starts from the last price: no far touch was judged.
 inline Reach reach_at_release(const State& s, Listing& l, const Order& stop) {
   Reach r = reach_of(s, l, stop);
@@ -79,9 +79,7 @@ inline Reach reach_at_release(const State& s, Listing& l, const Order& stop) {
     r.cap = beyond(stop.side, mark, collar);
     r.worst = stop.is_buy() ? r.cap : mark;
   }
-  if (!stop.is_buy() || !r.cap || !stop.extras().worst_price) return r;
-  int64_t bound = std::min(r.cap, stop.extras().worst_price);
-  return {bound, bound};
+  return r;
 }
 
 // R8.7. `stop_price`: of a stop that waits, else 0; it stands for the last price until that has

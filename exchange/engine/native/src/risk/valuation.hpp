@@ -61,7 +61,7 @@ inline const Int256 kUnknownValue = Int256(i128{1} << 80) * Int256(i128{1} << 80
 // An account in one currency; its equity has the cash in it.
 struct Worth : Sums {
   Int256 cash;
-  Int256 reserved() const { return buys + buy_fees; }
+  Int256 reserved() const { return buys + buy_fees; }  // `buys` includes what pairs would spend
 };
 
 inline Int256 at_mark(i128 qty, int64_t mark, const Listing& l) {
@@ -92,6 +92,60 @@ inline Int256 side_case(i128 position, const Int256& value, i128 open_qty,
   return open_qty > -position ? open_value : Int256();
 }
 
+// The position, or for a spot pair the balance of its base asset in base units.
+inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
+  if (!l.is_pair) return s.position(account_id, l.id());
+  Int256 qty = floor_div(s.balance(account_id, l.base_id), l.base_scale), most(i128{1} << 100);
+  return static_cast<i128>(max(-most, min(qty, most)).low());
+}
+
+// The size of a position less its reduce-only orders; negative where they overlap.
+[[gnu::noinline]] inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
+  i128 left = line.qty < 0 ? -line.qty : line.qty;
+  for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
+       at != s.reduce_only.end() && at->is_of(account_id, line.instrument_id); ++at) {
+    const Order *o = at->order, *twin = s.twin_of(o);
+    if (o->is_buy() == (line.qty > 0) || (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_))) continue;
+    int64_t shared = twin && twin->order_id < o->order_id ? twin->leaves_qty : 0;
+    left -= std::max<int64_t>(o->leaves_qty - shared, 0);
+  }
+  return left;
+}
+
+// What the open orders of a side can execute: reduce-only orders no more than the position.
+[[gnu::always_inline]]
+inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
+  bool is_buy = side == Side::BUY_;
+  i128 qty = is_buy ? line.buy_qty : line.sell_qty;
+  if (!line.has_reducers || is_buy == (line.qty > 0) || s.rules_version < kRules9) [[likely]] return qty;
+  return qty + std::min<i128>(unexited_qty(s, account_id, line), 0);
+}
+
+inline PairFlows flows_of(State& s, const AccountEntry& a, const Line& line, const Change& c = {}) {
+  const Listing& l = s.at(line.instrument_id);
+  Int256 buys = line.buy_value, sells = line.sell_value;
+  i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
+  (c.side == Side::BUY_ ? buys : sells) += c.value;
+  (c.side == Side::BUY_ ? buy_qty : sell_qty) += c.qty;
+  Int256 fee = fee_of(buys, worst_fee_ppm(schedule_of(s, l.id(), a.row.member_id)));
+  return {{product(sell_qty, l.base_scale), product(buy_qty, l.base_scale)}, {buys + fee, sells}};
+}
+
+// Brings an account's flows and written options up to date with a line; true for a spot pair.
+[[gnu::noinline]] inline bool renew_cross(State& s, AccountEntry& a, const Listing& l, const Line& line) {
+  if (l.instrument.option.underlying_id && line.sell_qty > line.qty)
+    a.written[l.id()] = &line;
+  else
+    a.written.erase(l.id());
+  if (!l.is_pair) return false;
+  PairFlows now = flows_of(s, a, line), former = std::exchange(a.pair_flows[l.id()], now);
+  a.flows[l.base_id].exchange(former.base, now.base);
+  a.flows[l.currency_id].exchange(former.quote, now.quote);
+  a.total(l.base_id).buys += now.base.outgoing - former.base.outgoing;
+  a.total(l.currency_id).buys += now.quote.outgoing - former.quote.outgoing;
+  return true;
+}
+
 // What a line adds to the worth of its account, or would with a change.
 [[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change) {
   const Line& line = *stake.line;
@@ -102,6 +156,10 @@ inline Int256 side_case(i128 position, const Int256& value, i128 open_qty,
   Int256 value = line.qty ? securing_value(mark, l, line) : Int256();
   Int256 buys = line.buy_value, sells = line.sell_value;
   i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
+  if (line.has_reducers) [[unlikely]] {
+    buy_qty = open_qty(s, stake.owner->row.account_id, line, Side::BUY_);
+    sell_qty = open_qty(s, stake.owner->row.account_id, line, Side::SELL_);
+  }
   if (change && change->side == Side::BUY_) {
     buys += change->value;
     buy_qty += change->qty;
@@ -128,6 +186,7 @@ inline AccountEntry& valued(State& s, uint32_t account_id) {
   AccountEntry& a = *s.account(account_id);
   s.stakes.refresh(a, [&](Stake& stake) {
     Listing& l = s.at(stake.line->instrument_id);
+    if (s.has_cross_margin && renew_cross(s, a, l, *stake.line)) return;
     Sums now = sums_of(s, stake, l, nullptr);
     a.total(l.currency_id).exchange(stake.sums, now);
     stake.sums = now;

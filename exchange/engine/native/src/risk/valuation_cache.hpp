@@ -80,6 +80,9 @@ class Stakes {
   [[gnu::noinline]] void begin_anew(AccountEntry& a) {
     a.valued_in = era_;
     a.totals.clear();
+    a.pair_flows.clear();
+    a.flows.clear();
+    a.written.clear();
     for (Line* line : a.lines()) {
       Stake& stake = of(a, *line);
       stake.sums = {};

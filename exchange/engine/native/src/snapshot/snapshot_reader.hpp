@@ -170,7 +170,11 @@ class SnapshotReader {
     load_memories();
     load_risk();
     load_dark();
-    if (s.rules_version >= kRules9) load_services();
+    if (s.rules_version >= kRules9) {
+      load_services();
+      section<BracketExit>([&](const BracketExit& r) { s.brackets.add(s.extras_of(&order(r.order_id)), r); });
+      section<QuoteGuard>([&](const QuoteGuard& r) { s.quotes.guards[r.protection.account_id] = r; });
+    }
     if (s.rules_version >= kRules9) load_retirement();
     index_open_orders();
     for (auto& l : s.listings) {
@@ -335,8 +339,9 @@ class SnapshotReader {
       listing(r.instrument_id).session.trail.push_back({r.ts_ns, r.price});
     });
     section<LateMinuteRow>([&](const LateMinuteRow& r) {
-      listing(r.instrument_id)
-          .session.late.push_back({r.minute, r.first_trade_id, r.qty, r.value});
+      Int256 value(r.value);
+      value.w[2] = r.value_high;
+      listing(r.instrument_id).session.late.push_back({r.minute, r.first_trade_id, r.qty, value});
     });
     section<ScheduleRow>([&](const ScheduleRow& r) {
       listing(r.instrument_id).session.schedule.push_back({r.ts_ns, r.phase, r.call_ns});
@@ -374,14 +379,14 @@ class SnapshotReader {
     for (Order* o : all) {
       Listing& l = *s.listing(o->instrument_id);
       bool unpriced = o->ord_type == OrdType::PEGGED_ && o->leaves_qty > 0 && !o->price;
-      if (o->is_resting + o->is_waiting + unpriced != (o->leaves_qty > 0))
+      if (o->is_resting + o->is_waiting + unpriced + o->is_suspended() != (o->leaves_qty > 0))
         throw BadSnapshot("order " + std::to_string(o->order_id) + " and the queues disagree");
       if (o->linked_id()) order(o->linked_id());
       if (o->is_waiting && !o->own_extras->trigger_price) l.stops.add(o, l.instrument.tick_size);
       if (!o->leaves_qty) continue;
       s.open(o);
       s.watch(o);
-      s.reserve(o, 0, 0);
+      if (!o->is_suspended()) s.reserve(o, 0, 0);
       if (o->linked_id() && o->linked_id() < o->order_id) {
         s.count_shared(o, -1);
         s.note_pair(o);

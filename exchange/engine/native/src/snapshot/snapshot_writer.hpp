@@ -35,6 +35,14 @@ struct StreamedRun {
   }
 };
 
+// As a ListingRow, whose copy of a tick table would allocate.
+inline void put(Pen& out, const Listing& l) {
+  out.u8(l.phase);
+  out.i64(l.last_price);
+  out.i64(l.last_qty);
+  put(out, l.instrument);
+}
+
 class SnapshotWriter {
  public:
   SnapshotWriter(State& s, Out& out) : s_(s), out_(out) {}
@@ -67,7 +75,10 @@ class SnapshotWriter {
     memories();
     risk();
     dark();
-    if (s_.rules_version >= kRules9) services();
+    if (s_.rules_version >= kRules9) {
+      services();
+      brackets_and_quotes();
+    }
     if (s_.rules_version >= kRules9) retirement();
   }
 
@@ -127,7 +138,7 @@ class SnapshotWriter {
   }
   void listings() {
     begin();
-    for (auto& l : s_.listings) row(ListingRow{l->instrument, l->phase, l->last_price, l->last_qty});
+    for (auto& l : s_.listings) row(*l);
     end();
   }
   void people() {
@@ -344,7 +355,8 @@ class SnapshotWriter {
     begin();
     for (auto& l : s_.listings)
       for (const LateMinute& each : l->session.late)
-        row(LateMinuteRow{l->id(), each.minute, each.first_trade_id, each.qty, each.value});
+        row(LateMinuteRow{l->id(), each.minute, each.first_trade_id, each.qty, each.value.low(),
+                          each.value.w[2]});
     end();
     begin();
     for (auto& l : s_.listings)
@@ -390,6 +402,16 @@ class SnapshotWriter {
     end();
     begin();
     for (auto& [key, amount] : s_.withdrawal_holds) row(WithdrawalHold{key.first, amount, key.second});
+    end();
+  }
+
+  void brackets_and_quotes() {
+    begin();
+    for (auto& [parent_id, exits] : s_.brackets.exits)
+      for (const BracketExit& each : exits) row(each);
+    end();
+    begin();
+    for (auto& [account_id, guard] : s_.quotes.guards) row(guard);
     end();
   }
 

@@ -1,0 +1,89 @@
+// R3.7: bracket exits wait for their entry, and then follow its fills.
+#pragma once
+
+#include "orders/entry_rules.hpp"
+#include "orders/stops.hpp"
+
+namespace lockstep {
+
+inline Order* open_order(State& s, uint64_t order_id) {
+  Order* o = order_id ? s.orders.find(order_id) : nullptr;
+  return o && o->is_open ? o : nullptr;
+}
+
+// Holds an accepted exit outside the book, with nothing reserved.
+[[gnu::noinline]] inline void suspend_exit(State& s, Order* o) {
+  const Order* parent = s.order_named(o->member_id, o->terms().parent_cl_ord_id);
+  const Order* sibling = s.order_named(o->member_id, o->terms().oco_cl_ord_id);
+  s.amend(o, [=] { o->leaves_qty = 0; });
+  o->leaves_qty = o->order_qty;
+  o->ord_status = OrdStatus::SUSPENDED_;
+  s.keep(o);
+  int64_t due_qty = std::max<int64_t>(parent->cum_qty - (sibling ? sibling->cum_qty : 0), 0);
+  s.brackets.add(s.extras_of(o), {parent->order_id, o->order_id, sibling ? sibling->order_id : 0, due_qty});
+  s.brackets.note(o);
+}
+
+// Adds the quantity that is due; false if the pre-trade checks refuse it.
+inline bool grow_exit(State& s, Emitter& out, Order* o, BracketExit& row) {
+  Listing& l = s.at(o);
+  bool is_new = o->is_suspended();
+  int64_t due_qty = std::exchange(row.due_qty, 0), qty = due_qty + (is_new ? 0 : o->leaves_qty);
+  Order* twin = is_new ? open_order(s, row.sibling_id) : s.twin_of(o);
+  if (is_new && twin && (twin->is_suspended() || twin->linked_id())) twin = nullptr;
+  if (is_new && !o->price) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
+  Open former = is_new ? Open{0, 0} : Open{o->leaves_qty, o->open_value()};
+  if (qty % l.instrument.lot_size || o->cum_qty + qty > l.qty_ceiling() ||
+      (qty > kQtyMax && refuse_large(s, l, *o, due_qty)) ||
+      refuse_more(s, *o, added({qty, i128{qty} * o->reserved_price()}, former, twin))) {
+    if (is_new) cancel(s, out, o, CancelReason::BRACKET_);
+    return false;
+  }
+  if (o->is_resting) s.withdraw(o);
+  if (is_new) s.unsuspend(o);
+  s.amend(o, [=] {
+    o->leaves_qty = qty;
+    o->order_qty = o->cum_qty + qty;
+  });
+  o->last_ts_ns = s.now_ns();
+  if (is_new && twin) s.link(o, twin);
+  out.emit(Restated{CancelReason::BRACKET_, o->state()});
+  return true;
+}
+
+inline void enter_exit(State& s, Emitter& out, Order* o, bool is_new) {
+  if (!o->leaves_qty || o->is_waiting) return;
+  if (is_new && is_stop(o->ord_type)) return place_stop(s, out, s.at(o), o);
+  keep_in_band(s, out, s.at(o), o);
+  enter(s, out, s.at(o), o);
+}
+
+// Brings the exits of all touched brackets into line, oldest entry first.
+inline void follow_brackets(State& s, Emitter& out) {
+  BracketBook& book = s.brackets;
+  while (!book.touched.empty()) {
+    auto [parent_id, has_exited] = *book.touched.begin();
+    book.touched.erase(parent_id);
+    Order* parent = open_order(s, parent_id);
+    if (has_exited && parent) cancel(s, out, std::exchange(parent, nullptr), CancelReason::BRACKET_);
+    std::vector<BracketExit>& kept = book.exits[parent_id];
+    std::vector<std::pair<Order*, bool>> entering;
+    for (BracketExit& row : std::exchange(kept, {})) {
+      Order* o = s.orders.find(row.order_id);
+      bool was_suspended = o->is_suspended(), is_trading = s.at(o).phase == Phase::CONTINUOUS_;
+      if (o->leaves_qty && row.due_qty && is_trading && grow_exit(s, out, o, row))
+        entering.push_back({o, was_suspended});
+      if (o->leaves_qty && (parent || row.due_qty)) {
+        kept.push_back(row);
+        continue;
+      }
+      s.extras_of(o).parent_id = 0;
+      if (o->is_suspended()) cancel(s, out, o, CancelReason::BRACKET_);
+    }
+    if (kept.empty()) book.exits.erase(parent_id);
+    // Both exits have their size and their link before either can trade.
+    for (auto [o, is_new] : entering) enter_exit(s, out, o, is_new);
+  }
+}
+
+}  // namespace lockstep

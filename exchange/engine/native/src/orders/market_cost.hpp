@@ -1,0 +1,84 @@
+// R3.6, R8.11: what a market order would cost against the book as it is now.
+#pragma once
+
+#include "orders/incoming.hpp"
+#include "risk/pre_trade.hpp"
+
+namespace lockstep {
+
+inline constexpr int kCostLevelsMax = 1'000;
+
+// The quantity found, the sum of price times quantity, and the last price reached.
+struct MarketCost {
+  int64_t qty = 0;
+  i128 value = 0;
+  int64_t last_price = 0;
+};
+
+// Walks the opposite side for up to `qty` and `budget`, within `cap` and the static band.
+inline MarketCost market_cost(Listing& l, int side, int64_t cap, int64_t qty, i128 budget = i128{1} << 126) {
+  MarketCost found;
+  if (l.phase != Phase::CONTINUOUS_) return found;
+  Band band = l.band();
+  int64_t end = band.bp && band.reference ? band.end(side) : 0, lot = l.instrument.lot_size;
+  const auto& rungs = l.book.opposite(side).rungs;
+  int seen = 0;
+  for (size_t i = rungs.size(); i-- > 0 && seen < kCostLevelsMax;) {
+    const Level& level = *rungs[i].level;
+    if (!level.auction_qty) continue;
+    ++seen;
+    i128 wanted = std::min<i128>(qty - found.qty, (budget - found.value) / level.price) / lot * lot;
+    if (!wanted || !is_in_reach(side, cap, level.price) || !is_in_reach(side, end, level.price)) break;
+    i128 taken = std::min<i128>(wanted, level.auction_qty);
+    found = {found.qty + static_cast<int64_t>(taken), found.value + taken * level.price, level.price};
+    if (taken < level.auction_qty) break;
+  }
+  return found;
+}
+
+inline bool trades_now(const NewOrder& o) {
+  return o.ord_type == OrdType::MARKET_ && !(o.flags & OrderFlag::DARK_BOOK_) &&
+         o.time_in_force != TimeInForce::AT_THE_OPENING_ && o.time_in_force != TimeInForce::AT_THE_CLOSE_;
+}
+
+inline bool must_fill(const NewOrder& o, const OrderTerms& t) {
+  return o.time_in_force == TimeInForce::FOK_ || t.min_qty;
+}
+
+// Gives the order the quantity that its cash_qty pays for; returns the reason in case that is 0.
+inline Reason size_by_cash(State& s, NewOrder& o, const OrderTerms& t) {
+  Listing* l = s.listing(o.instrument_id);
+  if (std::exchange(o.order_qty, 0) || o.price || !trades_now(o) || must_fill(o, t) ||
+      !is_Side(o.side) || t.cash_qty >> 127 || !l || l->instrument.price_offset)
+    return R::INVALID_CASH_QTY_;
+  auto budget = static_cast<i128>(t.cash_qty / l->scale64);
+  o.order_qty = market_cost(*l, o.side, reach_of(s, *l, o).cap, l->qty_ceiling(), budget).qty;
+  return R::CASH_QTY_NOT_FILLABLE_;
+}
+
+// The cost of a market buy that was refused at its protection price, if the account has it.
+inline MarketCost affordable_cost(State& s, const NewOrder& o, const OrderTerms& t, Reason reason) {
+  bool lacks_funds = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_MARGIN_ ||
+                     reason == R::CREDIT_LIMIT_EXCEEDED_;
+  if (s.rules_version < kRules9 || !lacks_funds || o.side != Side::BUY_ || !trades_now(o)) return {};
+  Listing& l = s.at(o.instrument_id);
+  MarketCost cost = market_cost(l, o.side, reach_of(s, l, o).cap, o.order_qty);
+  if (must_fill(o, t)) cost.value = i128{cost.qty} * cost.last_price;  // it cannot stop halfway
+  return cost.qty < o.order_qty || refuse_more(s, o, {cost.qty, cost.value}) ? MarketCost{} : cost;
+}
+
+// The reach of a triggered stop. A buy passes its reserved price only as far as it can pay.
+inline Reach release_reach(State& s, Listing& l, const Order& stop) {
+  Reach r = reach_at_release(s, l, stop);
+  int64_t reserved = stop.extras().worst_price, qty = stop.leaves_qty;
+  if (!stop.is_buy() || !r.cap || !reserved) return r;
+  if (r.cap > reserved && s.rules_version >= kRules9) {
+    bool covers = s.margin_accounts.contains(stop.account_id) && qty <= -held_qty(s, stop.account_id, l);
+    for (int64_t price : {r.cap, market_cost(l, stop.side, r.cap, qty).last_price})
+      if (price > reserved && (covers || !refuse_more(s, stop, {0, i128{qty} * (price - reserved)})))
+        return {price, price};
+  }
+  return {std::min(r.cap, reserved), std::min(r.cap, reserved)};
+}
+
+}  // namespace lockstep

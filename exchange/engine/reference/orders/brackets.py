@@ -1,0 +1,104 @@
+"""R3.7: bracket exits wait for their entry, and then follow its fills."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.bracket_book import BracketExit
+from exchange.engine.reference.orders.entry_rules import refuse_large
+from exchange.engine.reference.orders.incoming import enter
+from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.stops import STOPS, keep_in_band, place_stop
+from exchange.engine.reference.risk.pre_trade import added_exposure, refuse_more
+from exchange.engine.reference.risk.price_protection import reach_of
+from exchange.engine.reference.state import State
+from exchange.model.enums import CancelReason, OrdStatus, Phase
+from exchange.model.event import Restated
+from exchange.model.units import QTY_MAX
+
+
+def suspend_exit(state: State, order: Order) -> None:
+    """Hold an accepted exit outside the book, with nothing reserved."""
+    parent = state.orders[state.order_id_of(order.member_id, order.terms.parent_cl_ord_id)]
+    sibling_id = state.order_id_of(order.member_id, order.terms.oco_cl_ord_id)
+    exited = state.orders[sibling_id].cum_qty if sibling_id else 0
+    order.ord_status = OrdStatus.SUSPENDED.value
+    state.keep(order)
+    due_qty = max(parent.cum_qty - exited, 0)
+    state.brackets.add(order, BracketExit(parent.order_id, order.order_id, sibling_id, due_qty))
+    state.brackets.note(order)
+
+
+def follow_brackets(state: State, out: Emitter) -> None:
+    """Bring the exits of all touched brackets into line, oldest entry first."""
+    book = state.brackets
+    while book.touched:
+        parent_id = min(book.touched)
+        parent = state.open_orders.by_id.get(parent_id)
+        if book.touched.pop(parent_id) and parent:
+            cancel(state, out, parent, CancelReason.BRACKET)
+            parent = None
+        kept, entering = [], []
+        for row in book.exits.pop(parent_id, []):
+            order = state.orders[row.order_id]
+            is_trading = state.listings[order.instrument_id].phase == Phase.CONTINUOUS
+            was_suspended = order.is_suspended
+            if order.leaves_qty and row.due_qty and is_trading and _grow(state, out, order, row):
+                entering.append((order, was_suspended))
+            if order.leaves_qty and (parent or row.due_qty):
+                kept.append(row)
+                continue
+            order.parent_id = 0
+            if order.is_suspended:
+                cancel(state, out, order, CancelReason.BRACKET)
+        if kept:
+            book.exits[parent_id] = kept
+        # Both exits have their size and their link before either can trade.
+        for order, is_new in entering:
+            _enter(state, out, order, is_new=is_new)
+
+
+def _grow(state: State, out: Emitter, order: Order, row: BracketExit) -> bool:
+    """Add the quantity that is due; False if the pre-trade checks refuse it."""
+    listing, is_new = state.listings[order.instrument_id], order.is_suspended
+    due_qty, row.due_qty = row.due_qty, 0
+    twin, former = state.twin_of(order), (order.leaves_qty, order.open_value())
+    if is_new:
+        sibling = state.open_orders.by_id.get(row.sibling_id)
+        twin = sibling if sibling and not (sibling.is_suspended or sibling.linked_id) else None
+        former = (0, 0)
+        if not order.price:
+            order.worst_price, order.cap_price = reach_of(state, listing, order, order.terms)
+    qty = former[0] + due_qty
+    more = added_exposure((qty, qty * order.reserved_price()), former, twin)
+    if (
+        qty % listing.instrument.lot_size
+        or order.cum_qty + qty > listing.instrument.qty_ceiling
+        or (qty > QTY_MAX and refuse_large(state, listing, order, due_qty))
+        or refuse_more(state, order, *more)
+    ):
+        if is_new:
+            cancel(state, out, order, CancelReason.BRACKET)
+        return False
+    if order.is_resting:
+        state.withdraw(order)
+    order.leaves_qty, order.order_qty = qty, order.cum_qty + qty
+    order.last_ts_ns = state.now_ns
+    if is_new:
+        order.ord_status = OrdStatus.NEW.value
+        if twin:
+            state.link(order, twin)
+    state.reserve(order)
+    out.emit(Restated(CancelReason.BRACKET.value, order.state()))
+    return True
+
+
+def _enter(state: State, out: Emitter, order: Order, *, is_new: bool) -> None:
+    listing = state.listings[order.instrument_id]
+    if not order.leaves_qty or order.is_waiting:
+        return
+    if is_new and order.ord_type in STOPS:
+        place_stop(state, out, listing, order)
+    else:
+        keep_in_band(out, listing, order)
+        enter(state, out, listing, order)

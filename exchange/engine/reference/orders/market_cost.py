@@ -1,0 +1,116 @@
+"""R3.6, R8.11: what a market order would cost against the book as it is now."""
+
+from __future__ import annotations
+
+import itertools
+from typing import NamedTuple
+
+import msgspec
+
+from exchange.engine.reference.book.availability import is_in_reach
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.risk.pre_trade import refuse_more
+from exchange.engine.reference.risk.price_protection import Reach, reach_at_release, reach_of
+from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.state import Listing, State
+from exchange.model.command import NewOrder
+from exchange.model.dark import is_dark
+from exchange.model.enums import OrdType, Phase, Side, TimeInForce, is_number_of
+from exchange.model.reject import RejectReason as R
+from exchange.model.rules_version import RULES_9
+from exchange.model.terms import OrderTerms
+from exchange.model.units import NOTIONAL_MAX
+
+LEVELS_MAX = 1_000
+_LACKS_FUNDS = frozenset({R.INSUFFICIENT_CASH, R.INSUFFICIENT_MARGIN, R.CREDIT_LIMIT_EXCEEDED})
+_AT_AUCTION = frozenset({TimeInForce.AT_THE_OPENING, TimeInForce.AT_THE_CLOSE})
+
+
+class MarketCost(NamedTuple):
+    """The quantity found, the sum of price times quantity, and the last price reached."""
+
+    qty: int
+    value: int
+    last_price: int
+
+
+def market_cost(
+    listing: Listing, side: int, cap: int, qty: int, budget: int = 1 << 127
+) -> MarketCost:
+    """Walk the opposite side for up to `qty` and `budget`, within `cap` and the static band."""
+    found = MarketCost(0, 0, 0)
+    if listing.phase != Phase.CONTINUOUS:
+        return found
+    band, lot = listing.instrument.band(), listing.instrument.lot_size
+    bound = min(cap or band.high, band.high) if side == Side.BUY else max(cap, band.low)
+    levels = (level for level in listing.book.opposite(side).best_first() if level.auction_qty)
+    for level in itertools.islice(levels, LEVELS_MAX):
+        wanted = min(qty - found.qty, (budget - found.value) // level.price) // lot * lot
+        if not wanted or not is_in_reach(side, bound, level.price):
+            break
+        taken = min(wanted, level.auction_qty)
+        found = MarketCost(found.qty + taken, found.value + taken * level.price, level.price)
+        if taken < level.auction_qty:
+            break
+    return found
+
+
+def sized_by_cash(state: State, order: NewOrder, terms: OrderTerms) -> tuple[NewOrder, int]:
+    """The order with the quantity that its `cash_qty` pays for, and the reason if that is 0."""
+    listing = state.listings.get(order.instrument_id)
+    is_valid = (
+        _trades_now(order)
+        and not (order.order_qty or order.price or _must_fill(order, terms))
+        and is_number_of(Side, order.side)
+        and terms.cash_qty <= NOTIONAL_MAX
+    )
+    if not is_valid or listing is None or listing.instrument.price_offset:
+        return msgspec.structs.replace(order, order_qty=0), R.INVALID_CASH_QTY
+    cap, budget = reach_of(state, listing, order).cap, terms.cash_qty // listing.scale
+    qty = market_cost(listing, order.side, cap, listing.instrument.qty_ceiling, budget).qty
+    return msgspec.structs.replace(order, order_qty=qty), R.CASH_QTY_NOT_FILLABLE
+
+
+def affordable_cost(
+    state: State, order: NewOrder, terms: OrderTerms, reason: int
+) -> MarketCost | None:
+    """The cost of a market buy that was refused at its protection price, if the account has it."""
+    is_buy = order.side == Side.BUY and _trades_now(order)
+    if state.rules_version < RULES_9 or reason not in _LACKS_FUNDS or not is_buy:
+        return None
+    listing = state.listings[order.instrument_id]
+    cost = market_cost(listing, order.side, reach_of(state, listing, order).cap, order.order_qty)
+    if _must_fill(order, terms):  # it cannot stop halfway when its budget runs out
+        cost = cost._replace(value=cost.qty * cost.last_price)
+    if cost.qty < order.order_qty or refuse_more(state, order, cost.qty, cost.value):
+        return None
+    return cost
+
+
+def release_reach(state: State, listing: Listing, stop: Order) -> Reach:
+    """The reach of a triggered stop. A buy passes its reserved price only as far as it can pay."""
+    reach, reserved, qty = reach_at_release(state, listing, stop), stop.worst_price, stop.leaves_qty
+    if stop.side != Side.BUY or not reach.cap or not reserved:
+        return reach
+    if reach.cap > reserved and state.rules_version >= RULES_9:
+        for price in (reach.cap, market_cost(listing, stop.side, reach.cap, qty).last_price):
+            if price > reserved and (
+                _covers_short(state, stop)
+                or not refuse_more(state, stop, 0, qty * (price - reserved))
+            ):
+                return Reach(price, price)
+    return Reach(min(reach.cap, reserved), min(reach.cap, reserved))
+
+
+def _covers_short(state: State, stop: Order) -> bool:
+    held = held_qty(state, stop.account_id, state.listings[stop.instrument_id])
+    return stop.account_id in state.risk.margin_accounts and stop.leaves_qty <= -held
+
+
+def _trades_now(order: NewOrder) -> bool:
+    is_lit = order.ord_type == OrdType.MARKET and not is_dark(order.flags)
+    return is_lit and order.time_in_force not in _AT_AUCTION
+
+
+def _must_fill(order: NewOrder, terms: OrderTerms) -> bool:
+    return order.time_in_force == TimeInForce.FOK or terms.min_qty != 0

@@ -1,0 +1,40 @@
+"""Snapshot sections for bracket exits and market-maker protection."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.orders.bracket_book import BracketExit
+from exchange.engine.reference.orders.quote_book import QuoteGuard
+from exchange.engine.reference.snapshot.section import Section
+from exchange.engine.reference.state import State
+from exchange.model.layout import Layout
+from exchange.model.records import QUOTE_PROTECTION
+from exchange.model.rules_version import RULES_9
+
+BRACKET_EXIT = Layout(BracketExit, "parent_id u64, order_id u64, sibling_id u64, due_qty i64")
+QUOTE_GUARD = Layout(
+    QuoteGuard,
+    "protection record, window_end_ns u64, frozen_until_ns u64, trades u64, qty i256, net_qty i256",
+    QUOTE_PROTECTION,
+)
+
+
+def _exit_rows(state: State) -> list[BracketExit]:
+    return [row for _, rows in sorted(state.brackets.exits.items()) for row in rows]
+
+
+def _load_exit(state: State, row: BracketExit) -> None:
+    state.brackets.add(state.orders[row.order_id], row)
+
+
+def _guard_rows(state: State) -> list[QuoteGuard]:
+    return [guard for _, guard in sorted(state.quotes.guards.items())]
+
+
+def _load_guard(state: State, row: QuoteGuard) -> None:
+    state.quotes.guards[row.protection.account_id] = row
+
+
+ORDER_SECTIONS: tuple[Section, ...] = (
+    Section(BRACKET_EXIT, _exit_rows, _load_exit, since=RULES_9),
+    Section(QUOTE_GUARD, _guard_rows, _load_guard, since=RULES_9),
+)
