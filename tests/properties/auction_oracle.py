@@ -96,6 +96,8 @@ def price_by_brute_force(
         else:
             closest = min(abs(price - reference) for price in left)
             chosen = max(price for price in left if abs(price - reference) == closest)
+    if on_tick and at(on_tick)[0] >= at(chosen)[0] and not at(on_tick)[1]:
+        chosen = on_tick
     if not band.holds(chosen):
         end = ends[-1] if chosen > band.high else ends[0]
         chosen = end if at(end)[0] >= at(chosen)[0] else chosen

@@ -260,4 +260,5 @@ DIALOGUES = [
     *(life_of_an_order, replace_down_to_the_executed_quantity, correction_and_bust, self_trade),
     *(refusals, duplicates, order_types_and_mass_requests, stop_that_cancels_another),
     *(trade_capture, market_data, reference_data),
+    *(mass_quotes, cash_amount_fee_and_marks, bracket, scaled_prices),
 ]

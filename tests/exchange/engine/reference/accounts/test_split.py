@@ -106,7 +106,7 @@ def test_two_operators_who_change_different_fields_do_not_undo_each_other() -> N
     assert changed.instrument.static_band_bp == 300
 
 
-@pytest.mark.parametrize("mask", [0, 1 << 16, (1 << 32) - 1])
+@pytest.mark.parametrize("mask", [0, 1 << 28, (1 << 32) - 1])
 def test_a_mask_that_names_nothing_known_is_refused(mask: int) -> None:
     desk = risk_desk(WIDE)
     known = msgspec.structs.replace(WIDE, instrument_id=1, max_order_qty=500)

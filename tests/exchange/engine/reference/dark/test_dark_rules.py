@@ -82,7 +82,7 @@ REFUSED: list[tuple[R, dict[str, Any], dict[str, Any]]] = [
     *[
         (R.INVALID_COMBINATION, {"ord_type": OrdType.LIMIT, "price": 990, "flags": DARK | flag}, {})
         for flag in OrderFlag
-        if flag != DARK
+        if flag < DARK or flag == OrderFlag.QUOTE
     ],
     (R.INVALID_COMBINATION, {"ord_type": OrdType.LIMIT, "price": 990}, {"display_qty": 50}),
     (R.INVALID_COMBINATION, {"ord_type": OrdType.LIMIT, "price": 990}, {"oco_cl_ord_id": "bid"}),

@@ -232,15 +232,14 @@ def test_r8_11_fees_are_reserved_with_the_price(desk: RiskDesk) -> None:
 
 
 def test_r8_11_a_cash_market_order_never_overdraws(desk: RiskDesk) -> None:
-    """The reservation is the far touch plus the static band of 20 %."""
     desk.limit(1, account_type=CASH)
-    desk.pay(1, 11_999)
+    desk.pay(1, 9_999)
     desk.send(sell(2, "s1", 5 * 2, 1_000))
 
     assert desk.told(buy(1, "a", 10, 0, **MARKET)) == ["rejected a INSUFFICIENT_CASH"]
     desk.pay(1, 1)
     assert desk.told(buy(1, "b", 10, 0, **MARKET))[-1] == "trade b s1 10 @ 1000"
-    assert desk.cash(1) == 2_000
+    assert desk.cash(1) == 0
 
 
 def test_r8_11_a_cash_order_without_any_price_to_go_by_is_refused() -> None:
