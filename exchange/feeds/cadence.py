@@ -10,7 +10,7 @@ import asyncio
 import time
 from collections.abc import Callable
 
-NODE_SHARE = 0.08
+NODE_SHARE = 0.05
 
 MESSAGE_S = 150e-6
 """Charged per streamed message. gRPC spends most of it where it cannot be timed."""

@@ -54,7 +54,10 @@ class MarketImage(msgspec.Struct, frozen=True):
 class PublicMarket:
     """Reference data, trading status, and the books at levels 2 and 3."""
 
-    def __init__(self, image: MarketImage, cadence: Cadence | None = None) -> None:
+    def __init__(
+        self, image: MarketImage, cadence: Cadence | None = None, *, with_levels: bool = True
+    ) -> None:
+        self._with_levels = with_levels
         self.directory = Directory()
         self.books = OrderBooks(cadence)
         self.trading_status = StatusFeed()
@@ -74,7 +77,8 @@ class PublicMarket:
             head = batch.head
             self.seq, self.ts_ns, self.log_index = head.last_seq, head.ts_ns, head.log_index
             self.directory.on_batch(batch)
-            self.books.on_batch(batch)
+            if self._with_levels:
+                self.books.on_batch(batch)
             self.trading_status.on_batch(batch)
             if self.queues is not None:
                 changes.append(self.queues.apply(batch))

@@ -21,7 +21,9 @@ from exchange.model.batch import EventBatch
 from exchange.model.enums import ExecType
 from exchange.model.event_scan import NATIVE_SCAN
 from exchange.services.history.files import LocalFiles
+from exchange.services.marketdata import tape
 from exchange.services.marketdata.local_cache import LocalCache
+from exchange.services.marketdata.products import Products, ProductState
 from tests.bench.served_node import MID_TICKS, SYMBOL, TICK, served_node
 from tests.bench.workload import PlainWorkload
 
@@ -38,13 +40,13 @@ def bench_market_data(report, directory, *, quick):
         report.value(f"marketdata.node.s{readers}.cpu_per_command", samples, "us")
     ratios = [many / none for none, many in zip(*costs.values(), strict=True)]
     report.value("marketdata.node.s100_over_s0", ratios, "ratio")
-    tape, engine = PlainWorkload(1, 10, 1000).tape(2000 if quick else 300_000), build_engine("auto")
-    raws = [engine.apply(entry) for entry in (*tape.setup, *tape.entries)]
+    flow, engine = PlainWorkload(1, 10, 1000).tape(2000 if quick else 300_000), build_engine("auto")
+    raws = [engine.apply(entry) for entry in (*flow.setup, *flow.entries)]
     if NATIVE_SCAN:
-        report.rate(
-            "marketdata.itch.messages_per_s",
-            [_itch(raws, directory / f"itch{n}") for n in range(3)],
-        )
+        encoded, stored = zip(*(_itch(raws, directory / f"itch{n}") for n in range(5)), strict=True)
+        report.rate("marketdata.itch.encoded_per_s", encoded)
+        report.rate("marketdata.itch.stored_per_s", stored)
+    report.rate("marketdata.products.events_per_s", [asyncio.run(_products(raws, directory))])
     _history(report, raws, directory / "history", 1 if quick else 10)
 
 
@@ -96,17 +98,28 @@ async def _load(channel, stamps):
 
 
 def _itch(raws, path):
-    """From event batches to MoldUDP64 packets that are stored for retransmission."""
+    """Rates from event batches to messages, and on to packets stored for retransmission."""
     from exchange.services.itch.feed import ItchFeed
     from exchange.services.itch.message_log import SCHEMA, MessageLog
 
     feed, cache = ItchFeed(MarketImage()), LocalCache(path, SCHEMA)
     log, begun = MessageLog(cache.db, "BENCHMARK0", 5_000_000), time.process_time()
-    for raw in raws:
-        log.append(feed.apply(EventBatch(raw)))
+    blocks = [feed.apply(EventBatch(raw)) for raw in raws]
+    encoded = time.process_time()
+    for block in blocks:
+        log.append(block)
     cache.db.commit()
     assert len(feed.listed) == 10
-    return log.next_sequence / (time.process_time() - begun)
+    return [log.next_sequence / (end - begun) for end in (encoded, time.process_time())]
+
+
+async def _products(raws, directory):
+    cache, begun = LocalCache(directory / "tape", tape.SCHEMA), time.process_time()
+    market = Products(ProductState(), tape.Tape(cache.db))
+    for raw in raws:
+        market.fold([EventBatch(raw)])
+    cache.db.commit()
+    return market.seq / (time.process_time() - begun)
 
 
 def _history(report, raws, path, repeats):

@@ -328,10 +328,12 @@ class SubscribeBookOrdersResponse(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., heartbeat: _Optional[bool] = ..., snapshot: _Optional[bool] = ..., continues: _Optional[bool] = ..., updates: _Optional[_Iterable[_Union[BookOrderUpdate, _Mapping]]] = ...) -> None: ...
 
 class GetQueuePositionRequest(_message.Message):
-    __slots__ = ("order_id",)
+    __slots__ = ("order_id", "account")
     ORDER_ID_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     order_id: int
-    def __init__(self, order_id: _Optional[int] = ...) -> None: ...
+    account: str
+    def __init__(self, order_id: _Optional[int] = ..., account: _Optional[str] = ...) -> None: ...
 
 class GetQueuePositionResponse(_message.Message):
     __slots__ = ("seq", "symbol", "order")

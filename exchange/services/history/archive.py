@@ -15,9 +15,9 @@ from exchange.feeds.public_market import MarketImage, PublicMarket
 from exchange.model.batch import EventBatch
 from exchange.model.event import Accepted
 from exchange.model.event_scan import kinds_of
-from exchange.model.packed_batch import unpack
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
+from exchange.services.history.event_planes import from_planes
 from exchange.services.history.files import Files, seq_of, time_of
 from exchange.services.history.tables import from_parquet
 
@@ -75,9 +75,8 @@ class Archive:
         last = bisect_right(self.segments, end_ns, key=time_of)
         for name in progress(self.segments[first:last]):
             self._check_reached(name, seq)
-            stored = (
-                EventBatch(unpack(data))
-                for data in read_table(self._files, name)["data"].to_pylist()
+            stored = from_planes(
+                zip(*read_table(self._files, name).to_pydict().values(), strict=True)
             )
             unread = [batch for batch in stored if batch.head.last_seq > seq]
             if wanted := [batch for batch in unread if batch.head.ts_ns <= end_ns]:

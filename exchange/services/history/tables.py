@@ -16,9 +16,9 @@ from exchange.model import event as e
 from exchange.model.batch import EventBatch
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, OrdType, Side, TimeInForce
 from exchange.model.event_columns import Strings, WideIntegers, columns, rows
-from exchange.model.packed_batch import pack
 from exchange.model.reject import RejectReason
 from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.services.history.event_planes import to_planes
 from exchange.services.marketdata.adjustments import Adjustment
 from exchange.services.marketdata.candles import SECOND, bar_of
 
@@ -28,7 +28,7 @@ Amendments = Mapping[int, tuple[int, int] | None]
 
 TIME = pa.timestamp("ns")
 _TYPES = {"B": pa.uint8(), "H": pa.uint16(), "I": pa.uint32(), "Q": pa.uint64(), "q": pa.int64()}
-_RISING = ("seq", "ts", "order_id", "first_seq", "last_seq", "first_trade_id")
+_RISING = ("seq", "ts", "order_id", "first_trade_id")
 _SCALES = ("price_decimals", "price_offset", "qty_decimals")
 _ORDER_EVENTS = (e.Accepted, e.Rejected, e.Canceled, e.Replaced, e.Expired, e.Restated, e.Triggered)
 _ORDER_WORDS = {
@@ -61,6 +61,7 @@ def to_parquet(table: pa.Table) -> bytes:
     if "cl_ord_id" in table.column_names:
         encodings["cl_ord_id"] = "DELTA_BYTE_ARRAY"
     plain = {*encodings, "data", "order_qty", "leaves_qty"}
+    page_per_plane = {"write_batch_size": 1, "data_page_size": 4096}
     sink = pa.BufferOutputStream()
     pq.write_table(
         table,
@@ -71,6 +72,7 @@ def to_parquet(table: pa.Table) -> bytes:
         write_statistics=[name for name in ("seq", "ts", "symbol") if name in table.column_names],
         write_page_checksum=True,
         store_schema=False,
+        **(page_per_plane if "data" in table.column_names else {}),
     )
     return bytes(sink.getvalue())
 
@@ -114,14 +116,9 @@ def _listed(arrays: dict[str, pa.Array], directory: Directory) -> pa.Table:
 
 
 def events_table(batches: Batches) -> pa.Table:
-    """Every batch, without loss."""
-    return pa.table(
-        {
-            "ts": pa.array([batch.head.ts_ns for batch in batches], TIME),
-            "last_seq": pa.array([batch.head.last_seq for batch in batches], pa.int64()),
-            "data": pa.array([pack(batch.raw) for batch in batches], pa.large_binary()),
-        }
-    )
+    """Every batch, without loss, as byte planes."""
+    groups, planes = zip(*to_planes(batches), strict=True)
+    return pa.table({"group": groups, "data": pa.array(planes, pa.large_binary())})
 
 
 def orders_table(batches: Batches, directory: Directory) -> pa.Table:

@@ -42,7 +42,7 @@ class ItchFeed:
     """
 
     def __init__(self, image: MarketImage, symbols: Collection[str] = ()) -> None:
-        self.market = PublicMarket(image)
+        self.market = PublicMarket(image, with_levels=False)
         if self.market.queues is None:
             raise OperatorFault(f"the ITCH feed {NEEDS_NATIVE}")
         self._queues, self._symbols, self._ts_ns = self.market.queues, symbols, image.ts_ns

@@ -9,6 +9,7 @@ from exchange.model.native import _scan
 from exchange.services.itch.mold import HEADER, PAYLOAD_MAX, join_messages, split_messages
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS packets (last INTEGER PRIMARY KEY, first, payload)"
+_ROW_BYTES = 16_000
 _MESSAGES_PER_PACKET_MAX = 100
 
 
@@ -31,9 +32,11 @@ class MessageLog:
 
     def append(self, blocks: bytes) -> list[bytes]:
         """Number and keep messages; returns their packets."""
-        packets, rows = [], []
+        packets, rows, sequence = [], [], self.next_sequence
         for count, payload in _scan.split_blocks(blocks, PAYLOAD_MAX) or ():
-            packets.append(self.header(self.next_sequence, count) + payload)
+            packets.append(HEADER.pack(self._name, sequence, count) + payload)
+            sequence += count
+        for count, payload in _scan.split_blocks(blocks, _ROW_BYTES) or ():
             rows.append((self.next_sequence + count - 1, self.next_sequence, payload))
             self.next_sequence += count
         if rows:

@@ -23,7 +23,7 @@ class LocalCache:
     def __init__(self, path: Path | str, schema: str) -> None:
         self.db = sqlite3.connect(path)
         self.db.executescript(
-            "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
+            "PRAGMA page_size = 16384; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
             f"CREATE TABLE IF NOT EXISTS checkpoint (id INTEGER PRIMARY KEY, state BLOB); {schema}"
         )
         self._due = 0.0

@@ -203,7 +203,8 @@ class ProductServicer:
         member_id = readable_member_id(caller, "", market.directory)
         found = messages.queues_of(market).position(request.order_id)
         owner = market.directory.account(found.account_id) if found else None
-        is_own = owner and member_id in (0, owner.member_id) and caller.account in ("", owner.name)
+        account = caller.account or request.account
+        is_own = owner and member_id in (0, owner.member_id) and account in ("", owner.name)
         if found is None or not is_own:
             raise ClientFault("NOT_FOUND", f"you have no displayed order {request.order_id}")
         order = pb.BookOrder()

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "event_batch.hpp"
+#include "id_table.hpp"
 
 namespace lockstep {
 
@@ -30,7 +31,7 @@ class OrderQueues {
  public:
   struct Book {
     int64_t phase = Phase::CLOSED_;
-    std::unordered_map<int64_t, QueuedOrder> orders;
+    IdTable<QueuedOrder> orders;
   };
   std::unordered_map<int64_t, Book> books;
   std::vector<BookChange> changes;
@@ -69,10 +70,11 @@ class OrderQueues {
   // Bids, then asks, each in priority order, as the additions that would build the book.
   std::vector<BookChange> displayed(int64_t instrument_id, int64_t ts_ns) {
     std::vector<BookChange> found;
-    for (const auto& [id, o] : books[instrument_id].orders)
+    books[instrument_id].orders.each([&](const QueuedOrder& o) {
       if (o.reference)
         found.push_back({0, ts_ns, instrument_id, BookChange::kAdd, o.reference, o.side, o.price,
                          o.shown, o.shown, 0, 0, 0});
+    });
     std::sort(found.begin(), found.end(), [](const BookChange& a, const BookChange& b) {
       if (a.side != b.side) return a.side < b.side;
       if (a.price != b.price) return (a.price > b.price) == (a.side == Side::BUY_);
@@ -83,9 +85,7 @@ class OrderQueues {
 
  private:
   QueuedOrder* find(int64_t instrument_id, uint64_t order_id) {
-    auto& orders = books[instrument_id].orders;
-    auto at = orders.find(static_cast<int64_t>(order_id));
-    return at == orders.end() ? nullptr : &at->second;
+    return books[instrument_id].orders.find(static_cast<int64_t>(order_id));
   }
   QueuedOrder* find(const OrderState& s) { return find(s.instrument_id, s.order_id); }
 
@@ -203,7 +203,7 @@ class OrderQueues {
     if (!o) return;
     shrink(*o, 0);
     if (o->reference < 0) pending_[static_cast<size_t>(-o->reference - 1)] = nullptr;
-    books[o->instrument_id].orders.erase(int64_t{o->order_id});
+    books[o->instrument_id].orders.erase(o->order_id);
   }
   void publish() {
     for (QueuedOrder* o : pending_) {

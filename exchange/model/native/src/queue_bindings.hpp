@@ -68,13 +68,14 @@ inline PyObject* position(PyObject* self, PyObject* args) {
   unsigned long long order_id = 0;
   if (!PyArg_ParseTuple(args, "K", &order_id)) return nullptr;
   for (const auto& [instrument_id, book] : of(self).books) {
-    auto at = book.orders.find(static_cast<int64_t>(order_id));
-    if (at == book.orders.end() || !at->second.reference) continue;
-    const QueuedOrder& own = at->second;
+    const QueuedOrder* found = book.orders.find(static_cast<int64_t>(order_id));
+    if (!found || !found->reference) continue;
+    const QueuedOrder& own = *found;
     int64_t place = 1, ahead = 0;
-    for (const auto& [id, o] : book.orders)
+    book.orders.each([&](const QueuedOrder& o) {
       if (o.reference && o.reference < own.reference && o.side == own.side && o.price == own.price)
         ++place, ahead += o.shown;
+    });
     return packed(std::vector{instrument_id, own.account_id, own.reference, own.price, own.shown,
                               place, ahead});
   }
@@ -84,7 +85,7 @@ inline PyObject* position(PyObject* self, PyObject* args) {
 inline PyObject* save(PyObject* self, PyObject*) {
   std::vector<QueuedOrder> all;
   for (const auto& [instrument_id, book] : of(self).books)
-    for (const auto& [id, o] : book.orders) all.push_back(o);
+    book.orders.each([&](const QueuedOrder& o) { all.push_back(o); });
   return Py_BuildValue("(LN)", static_cast<long long>(of(self).last_reference), packed(all));
 }
 

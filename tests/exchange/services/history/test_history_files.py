@@ -18,6 +18,7 @@ from exchange.model.risk_command import BustTrade, CorrectTrade
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.history import writer as writer_module
 from exchange.services.history.archive import Archive, NotStored
+from exchange.services.history.event_planes import to_planes, to_planes_plain
 from exchange.services.history.export import export
 from exchange.services.history.files import LocalFiles
 from exchange.services.history.sql import Selection, database
@@ -92,6 +93,7 @@ async def test_windows_are_exact_to_the_nanosecond_and_pruning_keeps_minutes(run
 
 def test_events_and_past_books_come_back(run, store):
     archive = Archive(store)
+    assert to_planes(run.events) == list(to_planes_plain(run.events))
     assert len(archive.images) > 1
     assert [batch.raw for part in archive.after(0) for batch in part] == run.batches
     for ts_ns, depth in run.books.items():
