@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import re
 from collections.abc import Iterable
 from decimal import Decimal
@@ -49,6 +50,7 @@ def one_of(kind: type[IntEnum]) -> msgspec.Meta:
     return msgspec.Meta(extra_json_schema={"enum": list(kind.__members__)})
 
 
+@functools.lru_cache(maxsize=256)
 def choose(kind: type[IntEnum], name: str | None, field: str) -> Any:
     """The API number of an enum's name, in any case; 0 for None."""
     if name is None:
@@ -60,10 +62,10 @@ def choose(kind: type[IntEnum], name: str | None, field: str) -> Any:
 
 
 async def read_body(request: web.Request) -> bytes:
-    """The whole body, within the size and time limits."""
+    """The whole body, within the size and time limits. It can be read once."""
     try:
-        if request.content.is_eof():
-            return await request.read()
+        if request.content.is_eof() and request.content.total_bytes <= BODY_BYTES_MAX:
+            return request.content.read_nowait()
         async with asyncio.timeout(BODY_S):
             return await request.read()
     except web.HTTPRequestEntityTooLarge:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import Annotated
@@ -147,9 +148,14 @@ class Portfolio(View):
     positions: list[Position]
 
 
+@functools.cache
+def _name(kind: type[IntEnum], number: int) -> str:
+    return kind(number).name
+
+
 def name_of(kind: type[IntEnum], number: int) -> str | None:
     """The name of an API enum's number; None for 0."""
-    return kind(number).name if number else None
+    return _name(kind, number) if number else None
 
 
 def client_order_id(row: messages.Order | messages.ExecutionReport) -> str:
@@ -166,10 +172,10 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
         client_order_id=client_order_id(row),
         account=row.account,
         symbol=row.symbol,
-        side=Side(row.side).name,
-        order_type=OrdType(row.ord_type).name,
-        time_in_force=TimeInForce(row.time_in_force).name,
-        status=OrdStatus(row.ord_status).name,
+        side=_name(Side, row.side),
+        order_type=_name(OrdType, row.ord_type),
+        time_in_force=_name(TimeInForce, row.time_in_force),
+        status=_name(OrdStatus, row.ord_status),
         quantity=market.quantity(row.order_qty),
         filled_quantity=market.quantity(row.cum_qty),
         remaining_quantity=market.quantity(row.leaves_qty),
@@ -226,7 +232,7 @@ def fill_view(market: Market, report: messages.ExecutionReport) -> Fill:
         client_order_id=report.cl_ord_id,
         account=report.account,
         symbol=report.symbol,
-        side=Side(report.side).name,
+        side=_name(Side, report.side),
         price=market.price(report.last_px),
         quantity=market.quantity(report.last_qty),
         fee=report.commission or "0",

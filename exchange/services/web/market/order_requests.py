@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from datetime import datetime
+from itertools import compress
+from operator import attrgetter
 from typing import Annotated, Any, ClassVar
 
 import msgspec
@@ -90,10 +92,9 @@ class NewOrder(Amendable, frozen=True):
             stp_mode=choose(StpMode, self.self_trade_prevention, "selfTradePrevention"),
             order_qty=market.quantity_units(self.quantity, "quantity"),
             price=market.price_units(self.price, "price"),
-            flags=sum(bit for name, bit in FLAGS.items() if getattr(self, name)),
-            terms=self._terms(market),
+            flags=sum(compress(FLAGS.values(), _flags_of(self))) | market.order_flags,
+            terms=None if _terms_of(self) == _NO_TERMS else self._terms(market),
         )
-        order.flags |= market.scale.order_flags
         if self.expires_at:
             order.expire_time.FromNanoseconds(datetime_ns(self.expires_at, "expiresAt"))
         return order
@@ -113,6 +114,22 @@ class NewOrder(Amendable, frozen=True):
         if terms["trail"]:
             terms["trail_unit"] = _trail_unit(self)
         return common_pb2.OrderTerms(**terms) if any(terms.values()) else None
+
+
+_PLAIN_FIELDS = {
+    "symbol",
+    "side",
+    "order_type",
+    "time_in_force",
+    "quantity",
+    "price",
+    "account",
+    "client_order_id",
+    *FLAGS,
+}
+_flags_of = attrgetter(*FLAGS)
+_terms_of = attrgetter(*(name for name in NewOrder.__struct_fields__ if name not in _PLAIN_FIELDS))
+_NO_TERMS = _terms_of(NewOrder("", ""))
 
 
 class Amendment(Amendable, frozen=True):

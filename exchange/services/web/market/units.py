@@ -73,6 +73,7 @@ class Market:
         self.symbol = instrument.symbol
         self.qty_decimals = instrument.qty_decimals
         self.scale = PriceScale.of(instrument)
+        self.order_flags = self.scale.order_flags
 
     @property
     def min_notional(self) -> str:
@@ -128,6 +129,7 @@ class Markets:
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx
+        self._known: dict[int, Market] = {}
 
     async def all(self) -> list[Market]:
         """Every instrument, in listing order."""
@@ -138,7 +140,10 @@ class Markets:
         """An instrument by symbol in any case, or by a unique spelling without punctuation."""
         wanted = symbol.strip().upper()
         if found := self._ctx.directory.instrument_by_symbol(wanted):
-            return Market(found)
+            market = self._known.get(found.instrument_id)
+            if market is None or market.instrument is not found:
+                market = self._known[found.instrument_id] = Market(found)
+            return market
         markets = await self.all()
         matches = [each for each in markets if each.symbol == wanted] or [
             each for each in markets if re.sub(r"[-/_]", "", each.symbol) == wanted

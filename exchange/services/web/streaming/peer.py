@@ -54,7 +54,10 @@ class Peer:
         if not socket.can_prepare(request).ok:
             raise Problem(400, "WEBSOCKET_REQUIRED", "connect to this path with a WebSocket client")
         transport = cast("asyncio.Transport", request.transport)
-        await socket.prepare(request)
+        try:
+            await socket.prepare(request)
+        except ConnectionError:
+            raise Problem(400, "CONNECTION_LOST", "the client left during the handshake") from None
         return cls(socket, transport, is_native=is_native)
 
     async def requests(self) -> AsyncIterator[str | bytes]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncGenerator, Callable, Hashable, Iterable
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from exchange.services.web.streaming.peer import Peer, frame
 
 CONFLATE_BYTES = 64 << 10
 RETRY_S = 1.0
+REST_SHARE = 0.1
 DRAIN_POLL_S = 0.05
 
 Envelope = tuple[bytes, bytes]
@@ -140,11 +142,14 @@ class Topic:
         async with aclosing(self.source.produce(self)) as updates:
             async for update in updates:
                 is_reset = update.reset or (self.problem is not None and self.source.conflate)
+                started = time.monotonic()
                 self._publish(update, None if is_reset else self.last)
                 self.last, self.problem = update, None
                 self._snapshots.clear()
                 self.catch_up()
                 self.started.set()
+                # A large fan-out blocks the loop, so leave time for orders and new connections.
+                await asyncio.sleep((time.monotonic() - started) * REST_SHARE)
                 await self._joined.wait()
                 while self.source.replay and any(peer.unsent() for peer in self.peers()):  # noqa: ASYNC110 - transports have no drain event
                     await asyncio.sleep(DRAIN_POLL_S)

@@ -1,0 +1,148 @@
+"""`python -m tests.bench.web_bench`: start-up, REST orders and WebSocket fan-out.
+
+It times `exchange up`, then loads a web process of its own beside that cluster and its services.
+The clients are bare protocols, so that they leave the CPU to the server.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psutil
+import uvloop
+
+from exchange.client import AsyncClient
+from exchange.gateway.access.open_files import raise_open_files
+from tests.service_rig import eventually
+
+SECONDS = 10
+TRADERS = 128
+SUBSCRIBERS = 5000
+ORDER = b'{"symbol":"ABC","side":"%s","quantity":"10","price":"100.00","clientOrderId":"%d"}'
+POST = (
+    b"POST /api/v1/orders HTTP/1.1\r\nHost: localhost\r\n"
+    b"Authorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s"
+)
+UPGRADE = (
+    b"GET /api/v1/stream HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\n"
+    b"Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+    b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+)
+SUBSCRIBE = b'{"op":"subscribe","channel":"book","symbol":"XYZ"}'
+
+counts = Counter()
+ids = itertools.count()
+
+
+class Trader(asyncio.Protocol):
+    """One order at a time on a kept-alive connection. Half buy and half sell, so all fill."""
+
+    def __init__(self, token, side):
+        self.token, self.side = token, side
+
+    def connection_made(self, transport):
+        self.transport = transport
+        self.send()
+
+    def data_received(self, data):
+        if data.startswith(b"HTTP"):
+            counts["orders" if data.startswith(b"HTTP/1.1 201") else "failures"] += 1
+        if data.endswith(b"}"):
+            self.send()
+
+    def send(self):
+        body = ORDER % (self.side, next(ids))
+        self.transport.write(POST % (self.token, len(body), body))
+
+
+class Subscriber(asyncio.Protocol):
+    def connection_made(self, transport):
+        self.transport = transport
+        transport.write(UPGRADE)
+
+    def data_received(self, data):
+        if data.startswith(b"HTTP/1.1 101"):
+            self.transport.write(bytes((0x81, 0x80 | len(SUBSCRIBE), 0, 0, 0, 0)) + SUBSCRIBE)
+        counts["snapshots"] += data.count(b'"snapshot"')
+        counts["updates"] += data.count(b'"update"')
+
+
+async def connected(port, clients):
+    connect = asyncio.get_running_loop().create_connection
+    for client in clients:
+        await connect(lambda client=client: client, "127.0.0.1", port)
+    return clients
+
+
+async def measure(name, process, clients):
+    await asyncio.sleep(2)
+    counts[name], started, cpu = 0, time.monotonic(), sum(process.cpu_times()[:2])
+    await asyncio.sleep(SECONDS)
+    elapsed, cpu = time.monotonic() - started, sum(process.cpu_times()[:2]) - cpu
+    print(
+        f"{name}: {counts[name] / elapsed:,.0f}/s on {len(clients)} connections, "
+        f"{cpu / counts[name] * 1e6:.1f} us of CPU each, {process.memory_info().rss / 1e6:.0f} MB, "
+        f"{counts['failures']} failures, load average {psutil.getloadavg()[0]:.1f}"
+    )
+    for client in clients:
+        client.transport.close()
+
+
+async def move_book(client):
+    for step in itertools.count():
+        await client.submit_order("XYZ", "buy", 1, f"24.{step % 50:02}")
+        await asyncio.sleep(0.01)
+
+
+async def load(endpoints, pid):
+    async with AsyncClient(endpoints, member="mm1", operator="local") as client:
+
+        async def registered():
+            return [row for row in await client.services() if row.pid == pid and row.endpoints]
+
+        (web,) = await eventually(registered)
+        process, port = psutil.Process(web.pid), urlsplit(web.endpoints["http"]).port
+        traders = []
+        for member, side in (("alice", b"BUY"), ("bob", b"SELL")):
+            made = await client.create_api_key(member=member, scopes=("trade",))
+            traders += [
+                Trader(f"{made.key}:{made.secret}".encode(), side) for _ in range(TRADERS // 2)
+            ]
+        await measure("orders", process, await connected(port, traders))
+        subscribers = await connected(port, [Subscriber() for _ in range(SUBSCRIBERS)])
+        await eventually(lambda: counts["snapshots"] >= SUBSCRIBERS)
+        mover = asyncio.create_task(move_book(client))
+        await measure("updates", process, subscribers)
+        mover.cancel()
+
+
+def main():
+    raise_open_files()
+    exchange = [sys.executable, "-m", "cli.exchange"]
+    with tempfile.TemporaryDirectory() as data:
+        try:
+            started = time.monotonic()
+            subprocess.check_output([*exchange, "up", "--detach", "--port=0", "--data", data])
+            print(f"exchange up: {time.monotonic() - started:.1f} s")
+            endpoints = json.loads(Path(data, "endpoint.json").read_text())["endpoint"]
+            command = ["service", "run", "web", "--endpoints", endpoints, "--data", f"{data}/web"]
+            with subprocess.Popen([*exchange, *command], stdout=subprocess.DEVNULL) as web:
+                try:
+                    uvloop.run(load(endpoints, web.pid))
+                finally:
+                    web.terminate()
+        finally:
+            subprocess.check_output([*exchange, "down", "--data", data])
+
+
+if __name__ == "__main__":
+    main()
