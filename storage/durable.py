@@ -1,7 +1,4 @@
-"""Durable small files: written whole or not at all, and still there after power loss.
-
-Room: the write, flush, rename, flush-the-directory sequence, in one place.
-"""
+"""Write small files atomically and durably: write, flush, rename, flush the directory."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """An LMDB environment with every option written out, and the one way to read and write it.
 
-Room: opens LMDB, turns its errors into ours, keeps the commit mark, and latches after a fault.
-It knows databases and transactions, not what is in them.
+Opens LMDB, turns its errors into ours, keeps the commit mark, and latches after a fault. It knows
+databases and transactions, not what is in them.
 
 Threads: a write transaction belongs to the thread that began it; the log environment has one
 writer thread. Readers may be in any thread; each takes its own short read transaction, because

@@ -1,8 +1,5 @@
 """The errors of storage; each says what is wrong and what to do about it.
 
-Room: exception types, and the advice that several of them end with; this module imports nothing of
-ours and does nothing.
-
     StorageError
       DataDirectoryAccessError  the directory cannot be created, read or written by this user
       EncryptionError           a key is wrong, missing or out of reach

@@ -1,8 +1,8 @@
 """Segments: a stretch of the log in a file of its own, kept when it leaves the log.
 
-Room: writes and reads one file format. Two kinds, told apart by their suffix: a tail that was cut
-off, kept as evidence and for a person to judge, because an entry in it may have been acknowledged
-to somebody; and an old part that went to the archive, in gzip.
+Two kinds, told apart by their suffix: a tail that was cut off, kept as evidence and for a person to
+judge, because an entry in it may have been acknowledged to somebody; and an old part that went to
+the archive, in gzip.
 
     offset  size  type   field (little-endian)
     0       8     bytes  b"LSQUAR1" 0x00

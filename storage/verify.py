@@ -1,9 +1,9 @@
 """The offline check of a whole data directory, by `exctl journal verify` and the tests.
 
-Room: runs the stages of `storage.verify_content` in a child process and gathers one report. A
-child, because a page number damaged in the right way makes LMDB read memory that is not mapped:
-then the checker dies, which is one more named fault and not the end of the caller.
-Works while a node runs; changes nothing. Never raises for damage: it reports it.
+Runs the stages of `storage.verify_content` in a child process and gathers one report. A child,
+because a page number damaged in the right way makes LMDB read memory that is not mapped: then the
+checker dies, which is one more named fault and not the end of the caller. Works while a node runs;
+changes nothing. Never raises for damage: it reports it.
 
     python -m storage.verify DIRECTORY     prints the report; exit status 0 sound, 1 damaged
 """

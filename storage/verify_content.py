@@ -1,9 +1,9 @@
 """The stages of an offline check: what is looked at, and how each fault is named.
 
-Room: reads a data directory without changing it, also while a node runs, and reports faults; it
-decides nothing and repairs nothing. Damage never raises here. `storage.verify` runs these stages
-in a child process. Structure comes before content: a file whose pages do not fit each other is
-not handed to LMDB.
+Reads a data directory without changing it, also while a node runs, and reports faults; it decides
+nothing and repairs nothing. Damage never raises here. `storage.verify` runs these stages in a child
+process. Structure comes before content: a file whose pages do not fit each other is not handed to
+LMDB.
 """
 
 from __future__ import annotations

@@ -230,7 +230,7 @@ def test_imports_point_downward() -> None:
         ("storage/journal.py", "from exchange.errors import ExchangeError"),
         ("replication/register.py", "import exchange"),
         ("cli/exctl.py", "from exchange.gateway import translate"),
-        ("cli/exctl.py", "from exchange.api.v1 import order_pb2"),
+        ("exchange/services/web/app.py", "import storage.journal"),
         ("exchange/newroom.py", "import sys"),
         ("exchange/node/composition.py", "import lmdb"),
         ("exchange/engine/port.py", "import grpc.aio"),

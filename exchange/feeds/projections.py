@@ -1,6 +1,6 @@
 """All projections of a node: made, loaded and fed together.
 
-Room: which there are, and the order in which a batch reaches them: what answers queries first, the
+Which there are, and the order in which a batch reaches them: what answers queries first, the
 history before the feeds that read it. Event loop thread only.
 """
 

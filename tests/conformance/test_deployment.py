@@ -103,6 +103,13 @@ def test_a_real_api_server_accepts_the_chart(tmp_path):
         assert "readynessProbe" in net.run(*apply, "bad.yaml", check=False).stderr
 
 
+def test_the_chart_runs_every_default_service_but_multicast():
+    groups = yaml.safe_load((DEPLOY / "helm/lockstep/values.yaml").read_text())["services"]
+    deployed = {name for group in groups.values() for name in group["run"]}
+
+    assert set(choose_services(())[0]) - deployed == {"itch"}
+
+
 def lay_out_pods(folder, keys):
     """Each workload's container, with its volumes as folders."""
     text, containers = render(), {}
@@ -120,9 +127,6 @@ def lay_out_pods(folder, keys):
 
 def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, keys):
     pods = lay_out_pods(tmp_path, keys)
-    assert set(choose_services(())[0]) - {w for p in pods.values() for w in p["command"]} <= {
-        "itch"
-    }
     shutil.copytree(DEPLOY / "monitoring", keys, dirs_exist_ok=True)
     with hosts(tmp_path, "desk", *pods) as net:
 
@@ -157,12 +161,8 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")
         eventually(lambda: all(map(passes, pods)))
         assert all(passes(name, "livenessProbe") for name in pods)
-        for words in (
-            "instrument add ABC --tick-size 1",
-            "session open",
-            "member add buy",
-            "member add sell",
-        ):
+        exctl("instrument add ABC --tick-size 1")
+        for words in ("session open", "member add buy", "member add sell"):
             exctl(words)
         api_keys = {side: exctl(f"apikey create --member {side}") for side in ("buy", "sell")}
         assert order("buy")["remainingQuantity"] == "1"
