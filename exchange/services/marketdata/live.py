@@ -129,7 +129,7 @@ class LiveServicer(ProductServicer):
         raise ClientFault(
             "FAILED_PRECONDITION",
             f"to drive the breaker, {name} must be an instrument with a reference price; "
-            f"add it, then run `exctl breaker set {name} --scope market`",
+            f"add it, then run `exctl breaker set {name} market`",
         )
 
     async def publish_indices(self) -> None:
