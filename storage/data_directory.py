@@ -264,6 +264,7 @@ def _identify(path: Path, cluster_id: str, *, create: bool) -> Marker | None:
             )
         return marker
     names = {entry.name for entry in path.iterdir()} if path.exists() else set()
+    names.discard("services.toml")  # users write it before the first `exchange up`
     if names - _NOT_DATA and _CREATING_FILE not in names:
         raise ForeignDataError(
             path,

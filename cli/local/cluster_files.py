@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cli.local.ports import LOOPBACK, PORT_LAST, can_bind, free_ports
+from cli.local.service_process import CONFIG_FILE
 from cli.security import pki
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
@@ -157,7 +158,7 @@ def lay_out(
         OSError: there are no free ports.
     """
     data = data.resolve()
-    if data.is_dir() and any(data.iterdir()):
+    if data.is_dir() and any(path.name != CONFIG_FILE for path in data.iterdir()):
         action = "Choose an empty or a new directory; nothing was changed in this one."
         raise ForeignDataError(data, "it is not empty and holds no cluster", action)
     count = len(kinds)
@@ -182,7 +183,11 @@ def lay_out(
             directory.mkdir(parents=True)
             text = node_toml(node, nodes, data / PKI_DIR, cluster_id, on_single_copy=on_single_copy)
             (directory / "node.toml").write_text(text + to_toml(tables or {}), "utf-8")
-        partial.replace(data)
+        if (data / CONFIG_FILE).exists():
+            for name in (PKI_DIR, NODES_DIR):
+                (partial / name).replace(data / name)
+        else:
+            partial.replace(data)
     except OSError as error:
         raise DataDirectoryAccessError(data, str(error)) from error
     finally:

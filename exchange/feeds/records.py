@@ -11,6 +11,9 @@ from sortedcontainers import SortedDict
 
 T = TypeVar("T")
 
+_VERSION_BYTES = 8
+"""Version and value share one object: fewer cache misses, and no work for the garbage collector."""
+
 
 class Record(NamedTuple):
     """A record's value, and the version to name when replacing it."""
@@ -30,12 +33,12 @@ class Records:
         if record is None:
             self._spaces[namespace].pop(key, None)
         else:
-            self._spaces[namespace][key] = record
+            self._spaces[namespace][key] = record.version.to_bytes(_VERSION_BYTES) + record.value
 
     def get(self, namespace: str, key: str) -> Record | None:
         """One record."""
-        found: Record | None = self._spaces[namespace].get(key)
-        return found
+        packed = self._spaces[namespace].get(key)
+        return _unpack(packed) if packed else None
 
     def version(self, namespace: str, key: str) -> int:
         """A record's version; 0 if it does not exist."""
@@ -44,13 +47,17 @@ class Records:
 
     def decoded(self, namespace: str, key: str, kind: type[T]) -> T | None:
         """A record's value, decoded from JSON. One of another form counts as absent."""
-        found = self.get(namespace, key)
+        packed = self._spaces[namespace].get(key)
         try:
-            return msgspec.json.decode(found.value, type=kind) if found else None
+            return msgspec.json.decode(packed[_VERSION_BYTES:], type=kind) if packed else None
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
 
     def items(self, namespace: str, after: str = "") -> Iterator[tuple[str, Record]]:
         """The records of a namespace in key order. Do not await while iterating."""
         space = self._spaces[namespace]
-        return ((key, space[key]) for key in space.irange(after, inclusive=(False, True)))
+        return ((key, _unpack(space[key])) for key in space.irange(after, inclusive=(False, True)))
+
+
+def _unpack(packed: bytes) -> Record:
+    return Record(packed[_VERSION_BYTES:], int.from_bytes(packed[:_VERSION_BYTES]))

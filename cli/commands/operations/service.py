@@ -23,7 +23,7 @@ COLUMNS: Columns[ServiceStatus] = {
     "healthy": lambda row: "yes" if row.healthy else "NO",
     "lag events": lambda row: row.lag_events if row.HasField("seq") else None,
     "endpoints": lambda row: " ".join(
-        to for key, to in sorted(row.endpoints.items()) if key != "grpc"
+        to for key, to in sorted(row.endpoints.items()) if key != "grpc" and "-" not in key
     ),
 }
 WIDE: Columns[ServiceStatus] = {

@@ -14,7 +14,8 @@ from exchange.services.identity.kyc.name_index import NameIndex
 from exchange.services.identity.kyc.transfers import finding
 from exchange.services.runtime.webhooks import Signer
 from tests.conformance.postgres import postgres
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import eventually, refusal
+from tests.web_rig import web_venue
 
 SECRET = "the provider's secret"
 LISTED = "Vostok Primer Marine"
@@ -35,7 +36,7 @@ def server(request):
 async def v(tmp_path, server):
     (tmp_path / "secret").write_text(SECRET)
     config = {"identity": {"provider_secret_file": "secret", "database": server}}
-    async with venue(tmp_path, "identity", secure=True, config=config) as v:
+    async with web_venue(tmp_path, "identity", secure=True, config=config) as v:
         api = await v.admin.service("identity", KycServiceStub)
         v.kyc = lambda rpc, **fields: getattr(api, rpc)(getattr(pb, f"{rpc}Request")(**fields))
         yield v
@@ -95,14 +96,18 @@ async def test_a_sanctions_match_holds_approval_and_is_erased_with_the_profile(v
 
 
 async def test_a_callback_counts_once_and_only_if_signed_and_recent(v):
-    async def send(event_id, status, secret=SECRET, timestamp=""):
+    http = await v.http()
+
+    async def send(event_id, status, secret=SECRET, timestamp="", expect=200):
         body = json.dumps({"member": "bob", "status": status}).encode()
         headers = Signer(secret).headers(event_id, body, timestamp)
-        fields = {name.removeprefix("webhook-"): value for name, value in headers.items()}
-        return (await v.kyc("ApplyProviderResult", body=body, **fields)).status
+        return (await http.post("/kyc/callback", data=body, headers=headers, status=expect))[
+            "status"
+        ]
 
-    assert await refusal(send("1", "approved", secret="x" * 20)) == "INVALID_TOKEN"
-    assert await refusal(send("1", "approved", timestamp="1000")) == "INVALID_TOKEN"
+    await send("1", "approved", secret="x" * 20, expect=401)
+    await send("1", "approved", timestamp="1000", expect=401)
+    await send("1", "fine", expect=400)
     assert await send("1", "approved") == "approved"
     assert await send("2", "pending") == await send("1", "approved") == "pending"
     assert await send("3", "rejected") == await send("4", "approved") == "rejected"

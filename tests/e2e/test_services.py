@@ -1,0 +1,111 @@
+"""`exchange up` with its services, as real processes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shlex
+import signal
+
+import pytest
+
+from exchange.client import AsyncClient
+from exchange.services.runtime import Service
+from exchange.services.runtime.host import ServiceHost
+from exchange.services.runtime.settings import make_plan
+from tests.cli.conftest import Exctl, Up, exchange
+from tests.service_rig import TIMEOUT_S, eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+
+
+@pytest.fixture(scope="module")
+def up(tmp_path_factory):
+    data = tmp_path_factory.mktemp("services")
+    (data / "services.toml").write_text('[web]\nlisten = "127.0.0.1:0"\n')
+    done = exchange("up", "--detach", "--port", "0", "--data", str(data), timeout=200)
+    try:
+        assert json.loads((data / "services.json").read_text())["http"] in done.stdout
+        yield Up(data)
+    finally:
+        exchange("down", "--data", str(data))
+    assert not (data / "services.json").exists()
+
+
+async def test_the_stream_and_keys_survive_kills_of_the_nodes_and_the_services(up, tmp_path):
+    seqs = []
+
+    async def collect(ctx):
+        ctx.ready()
+        async for page in ctx.events():
+            seqs.extend(record.seq for batch in page.batches for record in batch.events)
+
+    async def node_in_sync(role):
+        nodes = (await admin.status()).nodes
+        is_safe = any(node.role == "standby" and node.in_sync for node in nodes)
+        return is_safe and next(node for node in nodes if node.role == role)
+
+    async def service_pid(other_than=0):
+        found = [one for one in await admin.services() if one.name == "identity" and one.healthy]
+        return next((one.pid for one in found if one.pid != other_than), 0)
+
+    host = ServiceHost(make_plan({"tap": Service(collect)}, {"endpoints": up.endpoint}, tmp_path))
+    admin = AsyncClient(up.endpoint, timeout=TIMEOUT_S)
+    made = await admin.create_api_key(member="alice")
+    alice = AsyncClient(up.endpoint, token=f"{made.key}:{made.secret}", timeout=TIMEOUT_S)
+    try:
+        await host.start()
+        for role in ("standby", "primary"):
+            victim = await eventually(lambda role=role: node_in_sync(role))
+            for number in range(20):
+                await alice.submit_order("ABC", "buy", 1, "99")
+                if number == 10:
+                    os.kill(victim.pid, signal.SIGKILL)
+        last = (await admin.status()).last_seq
+        await eventually(lambda: last in seqs)
+        assert seqs == list(range(1, len(seqs) + 1))
+
+        killed = await eventually(service_pid)
+        os.kill(killed, signal.SIGKILL)
+        await eventually(lambda: service_pid(other_than=killed))
+    finally:
+        await asyncio.gather(host.stop(), admin.close(), alice.close())
+
+
+def test_an_operator_manages_access_and_reviews(up, tmp_path, monkeypatch):
+    monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "absent.toml"))
+    exctl = Exctl(up.endpoint)
+
+    def run(line, code=0):
+        return exctl("--timeout", "60", *shlex.split(line), code=code).output
+
+    run("user add tom --role Trader --member bob")
+    assert "/#invitation=tom:" in run("user invite tom")
+    made = exctl.json("apikey", "create", "--user", "tom")
+    (tmp_path / "key").write_text(f"{made['key']}:{made['secret']}\n")
+    assert "trader" in run(f"user whoami --token-file {tmp_path}/key")
+    run(f"apikey rotate {made['key']} --grace 5m")
+    run(f"apikey revoke {made['key']}")
+    assert "revoked" in run("apikey list --user tom")
+    run("user sign-out tom")
+
+    run("approval require roles")
+    held = run("user set-role tom --role auditor", code=1)
+    assert "UpdateUser" in run("approval list")
+    run(held.split("`")[1].replace("exctl", "--operator second"))
+    assert "auditor" in run("user list")
+
+    filler = "".join(f"{n},Vessel {n},\n" for n in range(600))
+    (tmp_path / "list.csv").write_text(f"ID,Name,Aliases\n{filler}X1,Primer,Primer Marine;PM\n")
+    assert "603" in run(f"kyc import-sanctions {tmp_path}/list.csv")
+    assert "X1" in run("kyc screen 'marine primer'")
+    run("kyc submit mm1 --full-name 'Primmer Marine'")
+    assert "resembles Primer Marine" in run("kyc alerts")
+    run("kyc close 1 --note 'another firm'")
+    run("kyc decide mm1 approved --note checked")
+    run(f"backup create {tmp_path}/backup")
+    run(f"backup restore {tmp_path}/backup --data {tmp_path}/restored")
+    assert b"Primmer" in (tmp_path / "restored/services/identity/store.sqlite").read_bytes()
+    run("kyc erase mm1 --yes")
+    assert "Primmer" not in run("kyc list")
