@@ -10,6 +10,8 @@ import signal
 
 import pytest
 
+from cli.local.cluster_files import read_nodes
+from cli.local.local_exchange import running
 from exchange.client import AsyncClient
 from exchange.services.runtime import Service
 from exchange.services.runtime.host import ServiceHost
@@ -44,7 +46,8 @@ async def test_the_stream_and_keys_survive_kills_of_the_nodes_and_the_services(u
     async def node_in_sync(role):
         nodes = (await admin.status()).nodes
         is_safe = any(node.role == "standby" and node.in_sync for node in nodes)
-        return is_safe and next(node for node in nodes if node.role == role)
+        names = [node.name for node in nodes if node.role == role and is_safe]
+        return next((running(one.data) for one in read_nodes(up.data) if one.name in names), None)
 
     async def service_pid(other_than=0):
         found = [one for one in await admin.services() if one.name == "identity" and one.healthy]

@@ -59,7 +59,7 @@ async def _run(
     await host.settle(SETTLE_S)
     gc.freeze()
     gc.set_threshold(20_000)  # at the default of 700, requests in flight are scanned over and over
-    lines = [f"  {key:<8} {to}" for key, to in host.endpoints.items() if not key.endswith("-grpc")]
+    lines = [f"  {key:<8} {to}" for key, to in host.endpoints.items() if "-" not in key]
     for name, runner in host.runners.items():
         if isinstance(runner.error, OperatorFault) and not supervised:
             raise OperatorFault(f"{name}: {runner.error}")
