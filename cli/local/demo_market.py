@@ -1,179 +1,181 @@
-"""A market that moves: seeded members that quote, take and cancel over the public API.
+"""The simulated traders of `--demo`, which use only the public API.
 
-Room: what the demo members do. The fair price of each instrument is a random walk; two market
-makers quote around it through order sessions, two takers hit them. From one seed the intentions are
-always the same; what trades depends on the timing.
-
-It shows the exchange at work; it is no benchmark.
+Each asset's dollar value follows a random walk with trends. A pair's fair price is the ratio of two
+values, which keeps BTC-USD, ETH-USD and ETH-BTC consistent. Makers keep ladders around the fair
+prices and takers trade against them. alice and bob are left to the user.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import random
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from functools import partial
 
-from cli.local.demo_setup import demo_instruments
+from cli.local.demo_venue import MAKERS, TAKERS, furnish
 from exchange.client import (
     AsyncClient,
     ClientError,
     Command,
-    OrderSession,
     cancel_order,
     decimal_price,
-    new_id,
     new_order,
 )
 from exchange.client.messages import Instrument, OrderBook
+from exchange.model.units import PRICE_SCALE
 
-MAKERS = ("mm1", "mm2")
-TAKERS = ("alice", "bob")
-LEVELS = 5
-STEP_S = 0.25
-TAKE_S = 0.6
-REPORT_S = 10.0
+STEP_S = 0.4
+REPORT_S = 60.0
 RETRY_S = 1.0
-LOTS_MAX = 20
-STEP_BP = 3
-BP = 10_000
-CANCEL_SHARE = 0.3
+LEVELS = 16
+LEVEL_GAP = 1e-4
+GAP_TICKS = (1, 2, 5, 10, 25, 50, 100, 250, 500)
+VOLATILITY = 8e-5
+TREND_MEMORY = 0.95
+REVERSION = 2e-4
+QUOTE_DOLLARS = 12_000
+TAKE_DOLLARS = 9000
+TAKE_CHANCE = 0.7
+SIDES = {"buy": -1, "sell": 1}
+
+Strategy = Callable[[], Iterator[Command]]
 
 log = logging.getLogger("lockstep.demo")
 
 
-@dataclass(slots=True)
-class Fair:
-    """Where an instrument should trade, price units."""
+class Prices:
+    """Fair prices, continuing from the last trades."""
 
-    instrument: Instrument
-    price: int
+    def __init__(self, instruments: list[Instrument], chance: random.Random) -> None:
+        self.instruments = instruments
+        self._chance = chance
+        self._start = {
+            _asset(row): (row.last_px or row.reference_price) / PRICE_SCALE
+            for row in instruments
+            if row.currency == "USD"
+        }
+        self._dollars = {"USD": 1.0, **self._start}
+        self._trends = dict.fromkeys(self._start, 0.0)
 
-    def step(self, chance: random.Random) -> None:
-        """Move by up to STEP_BP basis points, never to zero."""
-        reach = max(self.price * STEP_BP // BP, self.instrument.tick_size)
-        self.price = max(self.price + chance.randint(-reach, reach), LEVELS * reach)
+    def step(self) -> None:
+        """Move every asset."""
+        for asset, start in self._start.items():
+            trend = self._trends[asset] * TREND_MEMORY + self._chance.gauss(0, VOLATILITY / 10)
+            pull = REVERSION * math.log(start / self._dollars[asset])
+            self._dollars[asset] *= math.exp(self._chance.gauss(trend + pull, VOLATILITY))
+            self._trends[asset] = trend
 
-    def quote(self, level: int, *, is_buy: bool) -> int:
-        """A price `level` steps away from fair, on a tick."""
-        tick = self.instrument.tick_size
-        away = (level + 1) * max(self.price * STEP_BP // BP, tick)
-        return (self.price - away if is_buy else self.price + away) // tick * tick
+    def ladder(self, row: Instrument, side: str) -> list[int]:
+        """Prices leading away from the fair one, on a fixed grid so that most quotes can stay."""
+        ticks = row.reference_price * LEVEL_GAP / row.tick_size
+        gap = row.tick_size * min(GAP_TICKS, key=lambda step: abs(step - ticks))
+        fair = self._dollars[_asset(row)] / self._dollars[row.currency] * PRICE_SCALE
+        best = int(fair // gap) + (side == "sell")
+        return [(best + SIDES[side] * level) * gap for level in range(LEVELS)]
 
-    def lots(self, chance: random.Random) -> int:
-        """A quantity of 1 to LOTS_MAX hundredths of what 10,000 quote units buy."""
-        lot = self.instrument.lot_size
-        unit = int(10**self.instrument.qty_decimals)
-        hundredth = max(100 * 1_000_000_000 * unit // self.price, 1)
-        return max(chance.randint(1, LOTS_MAX) * hundredth // lot * lot, lot)
+    def quantity(self, row: Instrument, dollars: float) -> int:
+        """A random number of whole lots, typically worth `dollars`."""
+        units = dollars * self._chance.lognormvariate(0, 0.8) / self._dollars[_asset(row)]
+        return max(int(units * 10**row.qty_decimals / row.lot_size), 1) * row.lot_size
 
 
-async def run_market(endpoint: str, seed: int, say: Callable[[str], None]) -> None:
-    """Trade until canceled; a line every REPORT_S seconds goes to `say`."""
-    async with AsyncClient(endpoint, operator="local") as client:
-        symbols = {row.symbol for row in await client.list_instruments()}
-        names = {row.name for row in await client.list_members()}
-    fairs = [Fair(row, row.reference_price) for row in demo_instruments() if row.symbol in symbols]
-    if not fairs or not names >= {*MAKERS, *TAKERS}:
-        say("no demo market: this exchange has instruments or members of its own")
-        return
-    async with asyncio.TaskGroup() as group:
-        for number, member in enumerate(MAKERS):
-            chance = random.Random(f"{seed}/{member}")
-            maker = Maker(fairs, chance, moves_fair=number == 0)
-            group.create_task(_lasting(maker.trade, endpoint, member))
-        for member in TAKERS:
-            taker = Taker(fairs, random.Random(f"{seed}/{member}"))
-            group.create_task(_lasting(taker.trade, endpoint, member))
-        group.create_task(_report(endpoint, fairs, say))
+def _asset(row: Instrument) -> str:
+    return row.base_asset or row.symbol
 
 
 class Maker:
-    """Quotes all instruments on both sides and replaces its quotes every STEP_S."""
+    """Keeps a ladder on both sides, and renews the best level and a random one each step."""
 
-    def __init__(self, fairs: list[Fair], chance: random.Random, *, moves_fair: bool) -> None:
-        self._fairs = fairs
+    def __init__(self, prices: Prices, chance: random.Random) -> None:
+        self._prices = prices
         self._chance = chance
-        self._moves_fair = moves_fair
+        self._quotes: dict[tuple[str, str], dict[int, str]] = defaultdict(dict)
 
-    async def trade(self, client: AsyncClient) -> None:
-        """Quote until canceled."""
-        live: list[str] = []
-        async with client.order_session(cancel_on_disconnect=True) as session:
-            while True:
-                live = await self._requote(session, live)
-                await asyncio.sleep(STEP_S * self._chance.uniform(0.5, 1.5))
-
-    async def _requote(self, session: OrderSession, live: list[str]) -> list[str]:
-        commands: list[Command] = [cancel_order(cl_ord_id) for cl_ord_id in live]
-        entered: list[str] = []
-        for fair in self._fairs:
-            if self._moves_fair:
-                fair.step(self._chance)
-            for level in range(LEVELS):
-                for is_buy in (True, False):
-                    entered.append(new_id())
-                    commands.append(
-                        new_order(
-                            fair.instrument.symbol,
-                            "buy" if is_buy else "sell",
-                            fair.lots(self._chance),
-                            fair.quote(level, is_buy=is_buy),
-                            cl_ord_id=entered[-1],
-                            post_only=True,
+    def __call__(self) -> Iterator[Command]:
+        """The commands of one step; cancels go first, so that the maker never crosses itself."""
+        entries = []
+        for row in self._prices.instruments:
+            for side in SIDES:
+                quotes, ladder = self._quotes[row.symbol, side], self._prices.ladder(row, side)
+                kept = set(ladder[1:]) - {self._chance.choice(ladder)}
+                yield from (
+                    cancel_order(quotes.pop(price)) for price in sorted(quotes.keys() - kept)
+                )
+                for price in ladder:
+                    if price not in quotes:
+                        entries.append(
+                            new_order(
+                                row.symbol, side, self._prices.quantity(row, QUOTE_DOLLARS), price
+                            )
                         )
-                    )
-        await session.send(commands)
-        return entered
+                        quotes[price] = entries[-1].cl_ord_id
+        yield from entries
 
 
 class Taker:
-    """Sends an order that trades now and then, and a resting one that it cancels."""
+    """Crosses the spread at random."""
 
-    def __init__(self, fairs: list[Fair], chance: random.Random) -> None:
-        self._fairs = fairs
+    def __init__(self, prices: Prices, chance: random.Random) -> None:
+        self._prices = prices
         self._chance = chance
 
-    async def trade(self, client: AsyncClient) -> None:
-        """Trade until canceled."""
+    def __call__(self) -> Iterator[Command]:
+        """The commands of one step."""
+        for row in self._prices.instruments:
+            if self._chance.random() < TAKE_CHANCE:
+                side, other = self._chance.sample(list(SIDES), 2)
+                limit = self._prices.ladder(row, other)[LEVELS // 2]
+                yield new_order(
+                    row.symbol, side, self._prices.quantity(row, TAKE_DOLLARS), limit, tif="IOC"
+                )
+
+
+async def run_market(endpoint: str, seed: int, say: Callable[[str], None]) -> None:
+    """Trade until canceled; a summary goes to `say` every REPORT_S seconds."""
+    async with AsyncClient(endpoint, operator="local") as client:
+        instruments = await furnish(client)
+    if not instruments:
+        say("no demo market: this exchange has instruments or members of its own")
+        return
+    prices = Prices(instruments, random.Random(seed))
+    async with asyncio.TaskGroup() as group:
+        for member in MAKERS + TAKERS:
+            chance = random.Random(f"{seed}/{member}")
+            kind: Callable[[Prices, random.Random], Strategy] = Maker if member in MAKERS else Taker
+            group.create_task(_trade(endpoint, member, partial(kind, prices, chance), chance))
+        group.create_task(_report(endpoint, instruments, say))
         while True:
-            fair = self._chance.choice(self._fairs)
-            is_buy = self._chance.choice((True, False))
-            side = "buy" if is_buy else "sell"
-            lots = fair.lots(self._chance)
-            symbol = fair.instrument.symbol
-            reach = fair.quote(LEVELS, is_buy=not is_buy)
-            await client.submit_order(symbol, side, lots, reach, tif="IOC")
-            if self._chance.random() < CANCEL_SHARE:
-                away = fair.quote(2 * LEVELS, is_buy=is_buy)
-                entered = await client.submit_order(symbol, side, lots, away)
-                await asyncio.sleep(TAKE_S)
-                if not entered.is_rejected:
-                    await client.cancel_order(entered.cl_ord_id)
-            await asyncio.sleep(TAKE_S * self._chance.uniform(0.2, 1.8))
+            await asyncio.sleep(STEP_S)
+            prices.step()
 
 
-# A member that loses the exchange, or is refused, comes back; only cancellation ends it.
-async def _lasting(
-    trade: Callable[[AsyncClient], Awaitable[None]], endpoint: str, member: str
+async def _trade(
+    endpoint: str, member: str, start: Callable[[], Strategy], chance: random.Random
 ) -> None:
-    while True:
-        async with AsyncClient(endpoint, member=member) as client:
+    """Run a strategy. A lost session takes its orders with it, so the next starts from nothing."""
+    async with AsyncClient(endpoint, member=member) as client:
+        while True:
             try:
-                await trade(client)
+                async with client.order_session(cancel_on_disconnect=True) as session:
+                    strategy = start()
+                    while True:
+                        await session.send(strategy())
+                        await asyncio.sleep(STEP_S * chance.uniform(0.5, 1.5))
             except ClientError as error:
                 log.warning("%s: %s", member, error)
-        await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(RETRY_S)
 
 
-async def _report(endpoint: str, fairs: list[Fair], say: Callable[[str], None]) -> None:
+async def _report(endpoint: str, instruments: list[Instrument], say: Callable[[str], None]) -> None:
     async with AsyncClient(endpoint) as client:
         while True:
             await asyncio.sleep(REPORT_S)
             try:
                 node = (await client.status()).nodes[0]
-                books = [await client.order_book(f.instrument.symbol, depth=1) for f in fairs]
+                books = [await client.order_book(row.symbol, depth=1) for row in instruments[:3]]
             except ClientError as error:
                 log.warning("demo report: %s", error)
                 continue

@@ -1,7 +1,6 @@
-"""What a new local exchange is given to begin with: instruments, members, an open session.
+"""The starter instruments and members of a new local exchange.
 
-Room: the demo instruments and members. Only an exchange that has nothing else gets them, so that
-nobody's own exchange is touched; what a start before this one did is left as it is.
+An exchange that has any others is left alone.
 """
 
 from __future__ import annotations
@@ -17,8 +16,8 @@ MAX_EQUITY_QTY = 1_000_000
 def demo_instruments() -> list[Instrument]:
     """Two equities and one crypto asset."""
     return [
-        _equity("ABC", "100"),
-        _equity("XYZ", "25"),
+        equity("ABC", "100"),
+        equity("XYZ", "25"),
         instrument(
             "BTC-USD",
             "crypto",
@@ -33,7 +32,8 @@ def demo_instruments() -> list[Instrument]:
     ]
 
 
-def _equity(symbol: str, reference_price: str) -> Instrument:
+def equity(symbol: str, reference_price: str) -> Instrument:
+    """A stock quoted in cents."""
     return instrument(
         symbol,
         "equity",

@@ -239,7 +239,7 @@ async def _make_ready(
             while not supervisor.is_settled():  # noqa: ASYNC110 - processes tell nobody
                 await asyncio.sleep(WATCH_S)
     if not pause:
-        await give_demo(endpoints, bare=bare, timeout_s=SERVING_S)
+        await give_demo(endpoints, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S)
     await services.start(endpoints)
     write_endpoint(data, endpoints)
     click.echo(f"the cluster serves (data {data}, pid {os.getpid()})")

@@ -67,7 +67,7 @@ def run_single(
 async def _make_ready(
     data: Path, endpoint: str, services: ServiceProcess, *, demo_seed: int | None, bare: bool
 ) -> None:
-    await give_demo(endpoint, bare=bare)
+    await give_demo(endpoint, bare=bare, full=demo_seed is not None)
     await services.start(endpoint)
     write_endpoint(data, endpoint)
     click.echo(
@@ -84,15 +84,18 @@ def set_up_logging(log: Path | None) -> None:
     start_logging(level)
 
 
-async def give_demo(endpoints: str, *, bare: bool, timeout_s: float = 10.0) -> None:
-    """Give a new exchange its members and instruments, unless it is to stay `bare`."""
+async def give_demo(endpoints: str, *, bare: bool, full: bool, timeout_s: float = 10.0) -> None:
+    """Give a new exchange its members and instruments unless `bare`; `full` is for --demo."""
     from cli.local.demo_setup import set_up
+    from cli.local.demo_venue import furnish
     from exchange.client import AsyncClient
 
     if bare:
         return
     async with AsyncClient(endpoints, operator="local", timeout=timeout_s) as client:
         added = await set_up(client)
+        if full:
+            await furnish(client)
     if added:
         click.echo(f"new exchange: added {', '.join(added)}; trading is open")
 
