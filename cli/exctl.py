@@ -15,6 +15,7 @@ HERE = "cli.commands."
 TABLE = {
     "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
     "capacity": Lazy(HERE + "operations.capacity", "capacity", "Memory, tables and the id window."),
+    "record": Lazy(HERE + "operations.record", "record", "Replicated key-value records."),
     "cluster": Lazy(HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),

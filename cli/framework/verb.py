@@ -189,7 +189,7 @@ class Verb(click.Command):
                 raise
             raise click.UsageError(
                 f"{negative[0]} is negative; quantities and prices are positive, and the side "
-                "says the direction",
+                "says the direction. For a future that trades below zero, put -- before the price",
                 ctx,
             ) from error
 

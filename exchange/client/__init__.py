@@ -52,8 +52,10 @@ from exchange.client.market_calls import kill_target
 from exchange.client.messages import as_dict
 from exchange.client.order_session import OrderSession
 from exchange.client.outcome import MassCancelOutcome, OrderOutcome
+from exchange.client.quote_calls import Quote
 from exchange.client.streams import ResumingStream
 from exchange.client.terms import Terms
+from exchange.model.price_scale import PriceScale
 
 __all__ = [
     "AsyncClient",
@@ -76,6 +78,8 @@ __all__ = [
     "OutcomeUnknownError",
     "OverloadedError",
     "PermissionDeniedError",
+    "PriceScale",
+    "Quote",
     "RefusedError",
     "ResumingStream",
     "SeqNotAvailableError",

@@ -11,15 +11,15 @@ from exchange.client.cluster_calls import ClusterCalls
 from exchange.client.dark_calls import DarkCalls
 from exchange.client.ledger_calls import LedgerCalls
 from exchange.client.market_data_calls import MarketDataCalls
-from exchange.client.order_calls import OrderCalls
 from exchange.client.product_calls import ProductCalls
+from exchange.client.quote_calls import QuoteCalls
 from exchange.client.record_calls import RecordCalls
 from exchange.client.risk_calls import RiskCalls
 
 
 class AsyncClient(
     AccessCalls,
-    OrderCalls,
+    QuoteCalls,
     MarketDataCalls,
     AuctionCalls,
     RiskCalls,

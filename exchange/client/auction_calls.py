@@ -8,12 +8,13 @@ from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.client.admin_calls import AdminCalls
 from exchange.client.api_number import number
 from exchange.client.commands import new_id
-from exchange.client.decimals import Number, price_units
+from exchange.client.decimals import Number
+from exchange.client.reference_data_calls import ReferenceDataCalls
 from exchange.model.enums import AssetClass, Phase
 from exchange.model.trading_rules import ScheduleStep
 
 
-class AuctionCalls(AdminCalls):
+class AuctionCalls(AdminCalls, ReferenceDataCalls):
     """AdminService: phases, auctions, schedules, protection."""
 
     async def set_phase(
@@ -67,7 +68,9 @@ class AuctionCalls(AdminCalls):
     ) -> pb.SetIndexResponse:
         """Publish a new value of the index instrument."""
         request = pb.SetIndexRequest(
-            request_id=request_id or new_id(), symbol=symbol, price=price_units(value)
+            request_id=request_id or new_id(),
+            symbol=symbol,
+            price=await self._price_units(symbol, value),
         )
         return await self._keyed(self._admin.SetIndex, request)
 

@@ -266,6 +266,8 @@ class Client:
     cancel_order = _blocking(AsyncClient.cancel_order)
     replace_order = _blocking(AsyncClient.replace_order)
     mass_cancel = _blocking(AsyncClient.mass_cancel)
+    mass_quote = _blocking(AsyncClient.mass_quote)
+    set_quote_protection = _blocking(AsyncClient.set_quote_protection)
     send = _blocking(AsyncClient.send)
     get_order = _blocking(AsyncClient.get_order)
     list_orders = _blocking(AsyncClient.list_orders)

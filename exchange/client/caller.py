@@ -25,7 +25,7 @@ from exchange.client.retry import Attempts
 from exchange.client.route import Line, NeverConnects, Route, is_cancelled
 from exchange.client.unreached import why_unreached
 from exchange.model.instrument import NAME_PATTERN
-from exchange.model.price_scale import PriceScale
+from exchange.model.price_scale import PRICE_SCALES_KEY, PriceScale
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
@@ -131,7 +131,7 @@ class Caller:
                 "intercepted; give tls"
             )
         self.timeout_s = timeout
-        self._metadata = _credentials(member, operator, token)
+        self._metadata: Metadata = (*_credentials(member, operator, token), (PRICE_SCALES_KEY, "1"))
         self._chance = random.Random()
         self._qty_decimals: dict[str, tuple[float, int]] = {}
         self._scales: dict[str, PriceScale] = {}

@@ -7,6 +7,7 @@ import time
 from exchange.api.v1 import reference_data_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.caller import Caller
+from exchange.client.decimals import Number, price_units
 from exchange.client.errors import NotFoundError
 from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 
@@ -53,3 +54,7 @@ class ReferenceDataCalls(Caller):
             except NotFoundError:
                 return DEFAULT_SCALE
         return self._scales[symbol]
+
+    async def _price_units(self, symbol: str, price: Number) -> int:
+        is_raw = isinstance(price, int)
+        return price_units(price, DEFAULT_SCALE if is_raw else await self.price_scale(symbol))

@@ -52,11 +52,13 @@ def _of_instrument(instrument: Instrument, price: int) -> dict[int, str]:
     tick = scale.steps.decimal(tick_size)
     lot = decimal_of(instrument.lot_size, instrument.qty_decimals)
     least = decimal_of(instrument.min_order_qty, instrument.qty_decimals)
+    least_value = f"{instrument.min_order_notional} {instrument.currency}"
     reference = scale.decimal(instrument.reference_price)
     return {
         R.PRICE_NOT_A_TICK_MULTIPLE: f"{{}} of {tick:f}",
         R.QUANTITY_NOT_A_LOT_MULTIPLE: f"{{}} of {lot:f}",
         R.BELOW_MIN_ORDER_QTY: f"{{}} of {least:f}",
+        R.BELOW_MIN_ORDER_NOTIONAL: f"{{}} of {least_value}",
         R.PRICE_OUT_OF_BAND: f"{{}} of {instrument.static_band_bp} bp around {reference:f}",
         **dict.fromkeys(
             (R.INVALID_STOP_PRICE, R.INVALID_TRAIL, R.INVALID_PEG), f"{{}}; the tick is {tick:f}"

@@ -16,6 +16,7 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.commands import new_id
 from exchange.client.decimals import Number, price_units, quantity_units
 from exchange.client.reference_data_calls import ReferenceDataCalls
+from exchange.model.price_scale import PriceScale
 
 Answer = TypeVar("Answer")
 
@@ -116,7 +117,7 @@ class RiskCalls(ReferenceDataCalls):
             account=account,
             symbol=symbol,
             qty=await self._qty_units(symbol, qty),
-            price=price_units(price),
+            price=await self._price_units(symbol, price),
             reason=reason,
         )
         return await self._sent(self._risk.AdjustPosition, request)
@@ -151,6 +152,8 @@ class RiskCalls(ReferenceDataCalls):
         """Give a trade of this trading day another price or quantity; 0 = as it is."""
         if not isinstance(qty, int):
             qty = quantity_units(qty, (await self.instrument_of_trade(trade_id)).qty_decimals)
+        if not isinstance(price, int):
+            price = price_units(price, PriceScale.of(await self.instrument_of_trade(trade_id)))
         request = pb.CorrectTradeRequest(
             request_id=request_id or new_id(),
             trade_id=trade_id,

@@ -14,6 +14,7 @@ class Call(NamedTuple):
 
     principal: Principal
     shutdown: Shutdown
+    knows_price_scales: bool = True
 
     def end_of_stream(self) -> NotServing:
         """The error with which a stream ends when the server stops or may not be read any more."""

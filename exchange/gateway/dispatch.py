@@ -46,6 +46,7 @@ from exchange.gateway.translate.field_checks import (
     malformed,
 )
 from exchange.gateway.translate.status import DETAILS_KEY, Answer, answer
+from exchange.model.price_scale import PRICE_SCALES_KEY
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -270,7 +271,8 @@ class Dispatcher:
         if rpc.permission is None:
             raise denied(f"{rpc.name} has no rule in exchange/gateway/access/rpc_rules.py")
         require(principal, rpc.permission)
-        return Call(principal, self._shutdown), self._callers.enter(principal, context.peer)
+        call = Call(principal, self._shutdown, PRICE_SCALES_KEY in metadata)
+        return call, self._callers.enter(principal, context.peer)
 
     def _leave(self, caller: Caller | None) -> None:
         if caller is not None:

@@ -11,6 +11,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from enum import Enum
+from functools import partial
 from typing import Any, NamedTuple, cast
 
 from google.protobuf.descriptor import ServiceDescriptor
@@ -48,6 +49,7 @@ from exchange.gateway.policies import Policy
 from exchange.gateway.policies.account_scope import AccountScope
 from exchange.gateway.policies.approvals import Approvals
 from exchange.gateway.policies.kyc_gate import KycGate
+from exchange.gateway.policies.scale_guard import scale_guard
 from exchange.gateway.ports import Core, StatusCore
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.services.access_servicer import AccessServicer
@@ -197,7 +199,7 @@ class GatewayServer:
             self._services += _market_services(self._market, self._codec, config, heartbeat_s)
             self._services += _access_services(self._market, self._credentials, heartbeat_s)
             gate, approvals = KycGate(self._market), Approvals(self._market)
-            policies = gate, approvals, AccountScope()
+            policies = gate, approvals, AccountScope(), partial(scale_guard, self._market.directory)
             self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
         else:
             self._services += _refused_services()

@@ -4,25 +4,29 @@ from __future__ import annotations
 
 from exchange.model.instrument import BAND_MAX_BP, MULTIPLIER_MAX
 from exchange.model.risk import BASIS_POINTS, FEE_MAX_PPM, FEE_TIER_MAX, RATE_MAX, SHARE_MAX_BP
-from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX, QTY_DECIMALS_MAX
+from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX, QTY_DECIMALS_MAX, QTY_MAX
 
 _RANGES = {
     "symbol": "1 to 32 of A-Z 0-9 . _ - / : or a 21-character option symbol",
-    "currency": "upper case: 1 to 16 letters or digits",
+    "currency asset": "upper case: 1 to 16 letters or digits",
     "mic": "4 upper-case letters or digits",
     "tick_size": f"1 to {PRICE_MAX:,} smallest price units",
-    "lot_size max_order_qty min_block_qty": f"1 to {LARGE_QTY_MAX:,} smallest units",
-    "min_closing_qty adv_qty": f"0 to {LARGE_QTY_MAX:,} smallest units",
+    "lot_size max_order_qty": f"1 to {LARGE_QTY_MAX:,} smallest units",
+    "min_block_qty": f"1 to {QTY_MAX:,} smallest units",
+    "min_closing_qty": f"0 to {QTY_MAX:,} smallest units",
+    "adv_qty": f"0 to {LARGE_QTY_MAX:,} smallest units",
     "qty_decimals": f"0 to {QTY_DECIMALS_MAX}",
     "min_order_qty": "above 0 and at most max_order_qty",
     "reference_price": "a multiple of the tick size within the price range",
     "static_band_bp dynamic_band_bp": f"0 to {BAND_MAX_BP}",
     "contract_multiplier": f"1 to {MULTIPLIER_MAX}",
-    "base_asset": "an asset other than the currency, on crypto or equity with multiplier 1",
+    "base_asset": "set once, not the currency, and on crypto or equity with multiplier 1",
     "haircut_bp": f"0 to {BASIS_POINTS}, and 0 without a base_asset",
-    "price_decimals": "at most 18 minus qty_decimals",
-    "price_offset": "a multiple of the tick size, and 0 except for futures",
+    "price_decimals": "fixed at listing, and at most 18 minus qty_decimals",
+    "price_offset": "fixed at listing, a multiple of the tick size, and 0 except for futures",
     "isin": "12 characters with a valid check digit",
+    "lei": "20 characters with valid check digits",
+    "window_ns": "above 0 where there is a limit",
     "expiry_ts_ns": "a future time, on a future, option or bond",
     "option": "complete (underlying, strike, type), on an option with an expiry",
     "bond": "on a bond with an expiry, face value 100 x multiplier and 0, 1, 2, 4 or 12 coupons",

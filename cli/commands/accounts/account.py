@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.output import enum_name
+from cli.framework.scales import Scales, scales_of
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
@@ -97,8 +98,8 @@ def show(app: App, member: str, name: str) -> None:
       exctl -o json account show alice alice-2
     """
 
-    async def ask(client: AsyncClient) -> tuple[dict[str, int], list[Portfolio], list[Order]]:
-        scales = {row.symbol: row.qty_decimals for row in await client.list_instruments()}
+    async def ask(client: AsyncClient) -> tuple[Scales, list[Portfolio], list[Order]]:
+        scales = scales_of(await client.list_instruments())
         found = await client.portfolios(member, name)
         orders = await client.list_orders(member=member, account=name, live_only=True)
         return scales, found, orders
@@ -163,33 +164,31 @@ def _money(account_name: str, money: Balance) -> list[object]:
     ]
 
 
-def _holding(held: Holding, scales: dict[str, int]) -> list[object]:
-    from exchange.client import decimal_of, decimal_price
+def _holding(held: Holding, scales: Scales) -> list[object]:
 
-    scale = scales.get(held.symbol, 0)
+    scale = scales[held.symbol]
     return [
         held.symbol,
-        f"{decimal_of(held.qty, scale):f}",
-        f"{decimal_price(held.average_px):f}",
+        f"{scale.qty(held.qty):f}",
+        f"{scale.price(held.average_px):f}",
         held.cost,
-        f"{decimal_price(held.mark_px):f}" if held.mark_px else "none",
+        f"{scale.price(held.mark_px):f}" if held.mark_px else "none",
         held.market_value,
         held.realised,
         held.unrealised,
-        f"{decimal_of(held.open_buy_qty, scale):f}",
-        f"{decimal_of(held.open_sell_qty, scale):f}",
+        f"{scale.qty(held.open_buy_qty):f}",
+        f"{scale.qty(held.open_sell_qty):f}",
     ]
 
 
-def _order(row: Order, scales: dict[str, int]) -> list[object]:
-    from exchange.client import decimal_of, decimal_price
+def _order(row: Order, scales: Scales) -> list[object]:
 
     return [
         row.order_id,
         row.account,
         row.symbol,
         enum_name(row, "side"),
-        f"{decimal_of(row.leaves_qty, scales.get(row.symbol, 0)):f}",
-        f"{decimal_price(row.price):f}" if row.price else "",
+        f"{scales[row.symbol].qty(row.leaves_qty):f}",
+        f"{scales[row.symbol].price(row.price):f}" if row.price else "",
         row.cl_ord_id,
     ]

@@ -8,6 +8,7 @@ import click
 
 from cli.framework.output import warn
 from cli.framework.params import CODE, NUMBER
+from cli.framework.scales import Scale
 from cli.framework.verb import App, Verb, noun, reason_option, request_id_option, with_app
 from exchange.model.spelling import suggestion
 
@@ -50,7 +51,7 @@ def adjust(
 @click.argument("account")
 @click.argument("symbol")
 @click.argument("qty", type=NUMBER)
-@click.option("--price", type=NUMBER, default="0", help="Cost basis per unit.")
+@click.option("--price", type=NUMBER, help="Cost basis per unit.")
 @reason_option
 @request_id_option
 @with_app
@@ -63,15 +64,84 @@ def deliver(
     Example:
       exctl cash deliver alice alice ABC 100 --price 10.50 --reason "transfer in"
     """
-    from exchange.client import decimal_of, price_units
+    from exchange.client import decimal_of
 
     symbol = terms["symbol"]
     decimals = app.run(lambda client: client.qty_decimals(symbol))
     qty = app.units.read(terms["qty"], decimals, "QTY", symbol)
-    price = price_units(terms["price"])
+    price = terms["price"] or 0
     told = app.run(
         lambda client: client.adjust_position(
             member, account, symbol, qty, price=price, reason=reason, request_id=request_id
         )
     )
     app.output.record(told, {"account": f"{member}/{account}", symbol: decimal_of(qty, decimals)})
+
+
+@cash.command("transfer", cls=Verb)
+@click.argument("source")
+@click.argument("target")
+@click.argument("asset", type=CODE)
+@click.argument("amount", type=NUMBER)
+@click.option("--position", is_flag=True, help="ASSET is an instrument's symbol.")
+@click.option("--price", type=NUMBER, help="With --position: the receiver's cost per unit.")
+@reason_option
+@request_id_option
+@with_app
+def transfer(
+    app: App, /, asset: str, amount: str, position: bool, reason: str, **given: str
+) -> None:
+    """Move a balance or a position atomically. SOURCE and TARGET are MEMBER or MEMBER/ACCOUNT.
+
+    \b
+    Examples:
+      exctl cash transfer alice bob/savings BTC 0.25 --reason "gift"
+      exctl cash transfer alice bob ABC 100 --position --price 10.50 --reason "give-up"
+    """
+    from exchange.client import price_units, quantity_units
+    from exchange.client.messages import TransferLeg
+
+    if Decimal(amount) <= 0:
+        raise click.UsageError(f"AMOUNT {amount} must be above 0")
+    if position:
+        scale = Scale.of(app.run(lambda client: client.get_instrument(asset)))
+        qty = quantity_units(amount, scale.qty_decimals)
+        price = price_units(given["price"] or 0, scale.prices)
+        legs = [
+            TransferLeg(symbol=asset, qty=-qty),
+            TransferLeg(symbol=asset, qty=qty, price=price),
+        ]
+    elif given["price"]:
+        raise click.UsageError("--price needs --position")
+    else:
+        legs = [TransferLeg(asset=asset, amount=f"{sign}{Decimal(amount):f}") for sign in ("-", "")]
+    for leg, name in zip(legs, ("source", "target"), strict=True):
+        leg.member, _, leg.account = given[name].partition("/")
+        if not leg.member:
+            raise click.UsageError(f"{name.upper()} needs a member")
+    told = app.run(lambda client: client.transfer(legs, reason, request_id=given["request_id"]))
+    app.output.record(told, {"from": given["source"], "to": given["target"], asset: amount})
+
+
+@cash.command("hold", cls=Verb)
+@click.argument("member")
+@click.argument("account")
+@click.argument("asset", type=CODE)
+@click.argument("amount", type=NUMBER)
+@request_id_option
+@with_app
+def hold(
+    app: App, member: str, account: str, asset: str, amount: str, request_id: str | None
+) -> None:
+    """Bar AMOUNT from withdrawal; it can still be traded. Replaces an earlier hold; 0 clears it.
+
+    \b
+    Examples:
+      exctl cash hold alice alice USD 2500
+    """
+    told = app.run(
+        lambda client: client.set_withdrawal_hold(
+            member, asset, Decimal(amount), account=account, request_id=request_id
+        )
+    )
+    app.output.record(told, {"account": f"{member}/{account}", f"{asset} held": amount})

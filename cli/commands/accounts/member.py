@@ -8,6 +8,7 @@ import click
 
 from cli.commands.market.venue import import_members
 from cli.framework.output import enum_name, warn
+from cli.framework.params import CODE
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
@@ -18,10 +19,11 @@ member.add_command(import_members)
 
 
 @member.command("add", cls=Verb)
+@click.option("--lei", type=CODE, default="", help="Legal entity identifier (ISO 17442).")
 @click.argument("name")
 @request_id_option
 @with_app
-def add(app: App, name: str, request_id: str | None) -> None:
+def add(app: App, name: str, lei: str, request_id: str | None) -> None:
     """Add a member with one account of the same name.
 
     The account can trade any amount until `exctl limits set` gives it a type or limits.
@@ -30,10 +32,30 @@ def add(app: App, name: str, request_id: str | None) -> None:
     Example:
       exctl member add alice
     """
-    _show(app, app.run(lambda client: client.create_member(name, request_id=request_id)).member)
+    _show(
+        app,
+        app.run(lambda client: client.create_member(name, lei=lei, request_id=request_id)).member,
+    )
     warn(
         f"warning: {name} has no limits and can trade any amount; "
         f"set some with `exctl limits set {name} {name} --type cash`"
+    )
+
+
+@member.command("update", cls=Verb)
+@click.argument("name")
+@click.option("--lei", type=CODE, required=True, help="Legal entity identifier (ISO 17442).")
+@request_id_option
+@with_app
+def update(app: App, name: str, lei: str, request_id: str | None) -> None:
+    """Set a member's legal entity identifier.
+
+    \b
+    Example:
+      exctl member update alice --lei 5493001KJTIIGC8Y1R12
+    """
+    _show(
+        app, app.run(lambda client: client.set_member_lei(name, lei, request_id=request_id)).member
     )
 
 
@@ -102,6 +124,7 @@ def _show(app: App, row: Member) -> None:
         "id": row.member_id,
         "standing": enum_name(row, "standing"),
         "accounts": _accounts(row),
+        **({"lei": row.lei} if row.lei else {}),
     }
     app.output.record(row, cells)
 

@@ -11,6 +11,7 @@ from cli.commands.market.trading_status import follow_status
 from cli.framework import exit_codes
 from cli.framework.output import enum_name, warn
 from cli.framework.params import Whole
+from cli.framework.scales import Scale
 from cli.framework.times import show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
@@ -56,7 +57,7 @@ def show(app: App, symbol: str) -> None:
 
     async def work(client: AsyncClient) -> None:
         told = await client.trading_state(symbol)
-        app.output.record(told, _cells(told, await client.qty_decimals(symbol)))
+        app.output.record(told, _cells(told, Scale.of(await client.get_instrument(symbol))))
 
     app.run(work)
 
@@ -139,18 +140,17 @@ def uncross(app: App, symbol: str, request_id: str | None) -> None:
         sys.exit(exit_codes.REFUSED)
 
 
-def _cells(told: Any, qty_decimals: int) -> dict[str, object]:
-    from exchange.client import decimal_of, decimal_price
+def _cells(told: Any, scale: Scale) -> dict[str, object]:
 
     side = enum_name(told, "imbalance_side")
-    imbalance = decimal_of(int(told.imbalance_qty or 0), qty_decimals)
+    imbalance = scale.qty(int(told.imbalance_qty or 0))
     least = told.rules.min_closing_qty
     return {
         "phase": enum_name(told, "phase"),
-        "indicative price": decimal_price(told.indicative_px) if told.indicative_px else "none",
-        "indicative volume": decimal_of(int(told.indicative_volume or 0), qty_decimals),
+        "indicative price": scale.price(told.indicative_px) if told.indicative_px else "none",
+        "indicative volume": scale.qty(int(told.indicative_volume or 0)),
         "imbalance": f"{side} {imbalance:f}" if side else "none",
         "call ends": show_time(told.call_end_ns),
         "extended": "yes" if told.is_extended else "no",
-        **({"minimum closing volume": decimal_of(least, qty_decimals)} if least else {}),
+        **({"minimum closing volume": scale.qty(least)} if least else {}),
     }

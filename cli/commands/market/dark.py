@@ -9,6 +9,7 @@ import click
 from cli.framework.confirm import confirm
 from cli.framework.output import enum_name
 from cli.framework.params import Whole
+from cli.framework.scales import Scale, Scales, scales_of
 from cli.framework.times import LENGTH, show_span, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 
@@ -105,7 +106,7 @@ def rules_show(app: App, symbol: str) -> None:
 
     async def work(client: AsyncClient) -> None:
         told = await client.dark_book(symbol)
-        scale = await client.qty_decimals(symbol)
+        scale = Scale.of(await client.get_instrument(symbol))
         standing = [_interest(row, scale) for row in told.indications]
         cells = {
             "symbol": symbol,
@@ -134,7 +135,7 @@ def indications(app: App, symbol: str, limit: int | None) -> None:
     """
 
     async def work(client: AsyncClient) -> None:
-        scales = {row.symbol: row.qty_decimals for row in await client.list_instruments()}
+        scales = scales_of(await client.list_instruments())
         count = 0
         stream = client.indications(symbol)
         try:
@@ -149,28 +150,24 @@ def indications(app: App, symbol: str, limit: int | None) -> None:
     app.run(work)
 
 
-def _line(message: SubscribeIndicationsResponse, scales: dict[str, int]) -> str:
-    told = [
-        f"{row.symbol} {_interest(row, scales.get(row.symbol, 0))}" for row in message.indications
-    ]
-    told += [_session(row, scales.get(row.symbol, 0)) for row in message.crossings]
+def _line(message: SubscribeIndicationsResponse, scales: Scales) -> str:
+    told = [f"{row.symbol} {_interest(row, scales[row.symbol])}" for row in message.indications]
+    told += [_session(row, scales[row.symbol]) for row in message.crossings]
     if message.snapshot:
         return f"{message.seq} standing: {', '.join(told) or 'none'}"
     return f"{message.seq} {', '.join(told)}"
 
 
-def _interest(row: Indication, scale: int) -> str:
-    from exchange.client import decimal_of
+def _interest(row: Indication, scale: Scale) -> str:
 
     side = enum_name(row, "side") or "either side"
-    return f"{side} {decimal_of(row.qty, scale):f}" if row.qty else f"{side} gone"
+    return f"{side} {scale.qty(row.qty):f}" if row.qty else f"{side} gone"
 
 
-def _session(row: CrossingSession, scale: int) -> str:
-    from exchange.client import decimal_of, decimal_price
+def _session(row: CrossingSession, scale: Scale) -> str:
 
-    volume = decimal_of(int(row.volume), scale)
-    return f"{row.symbol} crossed {volume:f} @ {decimal_price(row.price):f}"
+    volume = scale.qty(int(row.volume))
+    return f"{row.symbol} crossed {volume:f} @ {scale.price(row.price):f}"
 
 
 async def _cells(client: AsyncClient, symbol: str, told: DarkRules) -> dict[str, object]:

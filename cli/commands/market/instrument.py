@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.market.instrument_terms import optional_cells, optional_term_options
 from cli.commands.market.venue import import_instruments, write_instruments
 from cli.framework.confirm import confirm
 from cli.framework.output import CSV, enum_name
@@ -22,6 +23,7 @@ from cli.framework.verb import (
     yes_option,
 )
 from cli.security.weak_settings import warn_of_margin
+from exchange.model.price_scale import PriceScale
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -39,11 +41,11 @@ STP_MODES = (
     "decrement_and_cancel",
 )
 QUANTITIES = ("lot_size", "min_order_qty", "max_order_qty")
-PRICES = ("tick_size", "reference_price")
 
 
 def term_options(function: Callable[..., Any]) -> Callable[..., Any]:
     """Terms of an instrument that can be changed later."""
+    function = optional_term_options(function)
     for option in reversed(
         (
             click.option(
@@ -94,6 +96,8 @@ def term_options(function: Callable[..., Any]) -> Callable[..., Any]:
     show_default=True,
     help='Market identifier code, 4 characters; XXXX is ISO 10383\'s "no market".',
 )
+@click.option("--price-decimals", type=Whole(0, 18), help="Default: 9, or what the prices need.")
+@click.option("--min-price", type=NUMBER, help="Lets a future trade down to this price, 0 or less.")
 @term_options
 @request_id_option
 @with_app
@@ -114,7 +118,8 @@ def add(
       exctl instrument add ABC --tick-size 0.01
       exctl instrument add ABC --asset-class equity --currency EUR --mic XLOC --tick-size 0.01
       exctl instrument add BTC-USD --asset-class crypto --currency USD --mic XLOC \\
-          --tick-size 0.01 --lot-size 0.00001 --qty-decimals 8
+          --tick-size 0.01 --lot-size 0.00001 --qty-decimals 8 --base-asset BTC
+      exctl instrument add CLZ0 --asset-class future --tick 0.01 --min-price -100 --expiry +90d
     """
     from exchange.client import instrument as new_instrument
     from exchange.client.decimals import decimal_places
@@ -123,7 +128,10 @@ def add(
         raise click.UsageError("--tick-size is required")
     given = _given(terms)
     given.setdefault("qty_decimals", decimal_places(given.get("lot_size", "1")))
-    given |= _in_units(app, given, symbol, currency, given["qty_decimals"])
+    scale = PriceScale.fitting(
+        terms["tick_size"], terms["reference_price"], terms["min_price"], terms["price_decimals"]
+    )
+    given |= _in_units(app, given, symbol, currency, given["qty_decimals"], scale)
     new = new_instrument(symbol, asset_class, currency=currency, mic=mic, **given)
     told = app.run(lambda client: client.create_instrument(new, request_id=request_id))
     _show(app, told.instrument)
@@ -154,17 +162,18 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
       exctl instrument update ABC --status retired
       exctl instrument update FUT --status retired --reference-price 4650.25
     """
-    from exchange.client import price_units
-    from exchange.client.messages import Instrument
+    from exchange.client.instrument_terms import InstrumentTerms, set_terms
 
     given = _given(terms)
     if not given:
         raise click.UsageError("nothing to change; see --help for the options")
-    fields = sorted(given)
+    optional = {name: given.pop(name) for name in InstrumentTerms.__annotations__ if name in given}
     current = app.run(lambda client: client.get_instrument(symbol))
     decimals = given.get("qty_decimals", current.qty_decimals)
-    given |= _in_units(app, given, symbol, given.get("currency", current.currency), decimals)
-    given.update({name: price_units(given[name]) for name in PRICES if name in given})
+    scale = PriceScale.of(current)
+    given |= _in_units(app, given, symbol, given.get("currency", current.currency), decimals, scale)
+    prices = {"tick_size": scale.steps, "reference_price": scale}
+    given |= {name: of.units(given[name]) for name, of in prices.items() if name in given}
     if "max_order_notional" in given:
         given["max_order_notional"] = str(given["max_order_notional"])
     if "status" in given:
@@ -173,11 +182,34 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
         given["stp_default"] = given["stp_default"].value
     if terms["status"] == "retired":
         _confirm_retirement(app, symbol, yes=yes)
-    changed = Instrument(symbol=symbol, **given)
+    # Start from the current terms, because option and bond terms are replaced as a whole.
+    changed = type(current)(symbol=symbol, **given)
+    for field, value in current.ListFields():
+        if field.name in {"option", "bond", "price_decimals", "price_offset"}:
+            changed.MergeFrom(type(current)(**{field.name: value}))
+    fields = sorted([*given, *set_terms(changed, optional)])
     told = app.run(lambda client: client.update_instrument(changed, fields, request_id=request_id))
     _show(app, told.instrument)
     if "static_band_bp" in given:
         _judge_band(app, told.instrument)
+
+
+@instrument.command("rename", cls=Verb)
+@click.argument("symbol")
+@click.argument("new_symbol")
+@request_id_option
+@with_app
+def rename(app: App, symbol: str, new_symbol: str, request_id: str | None) -> None:
+    """Change a symbol. Orders and positions stay.
+
+    \b
+    Example:
+      exctl instrument rename FB META
+    """
+    told = app.run(
+        lambda client: client.rename_instrument(symbol, new_symbol, request_id=request_id)
+    )
+    _show(app, told.instrument)
 
 
 @instrument.command("split", cls=Verb)
@@ -232,10 +264,10 @@ def list_instruments(app: App) -> None:
             "class": lambda row: enum_name(row, "asset_class"),
             "currency": lambda row: row.currency,
             "phase": lambda row: enum_name(row, "phase"),
-            "tick": lambda row: _price(row.tick_size),
+            "tick": lambda row: PriceScale.of(row).steps.decimal(row.tick_size),
             "lot": lambda row: _qty(row, row.lot_size),
-            "reference": lambda row: _price(row.reference_price),
-            "last": lambda row: _price(row.last_px),
+            "reference": lambda row: _price(row, row.reference_price),
+            "last": lambda row: _price(row, row.last_px),
             "status": lambda row: enum_name(row, "status"),
         },
     )
@@ -275,13 +307,16 @@ def _judge_band(app: App, changed: Instrument) -> None:
 
 
 def _in_units(
-    app: App, given: dict[str, Any], symbol: str, currency: str, qty_decimals: int
+    app: App,
+    given: dict[str, Any],
+    symbol: str,
+    currency: str,
+    qty_decimals: int,
+    scale: PriceScale,
 ) -> dict[str, int]:
     """The options that depend on --units, as the API counts them."""
-    from exchange.model.units import PRICE_DECIMALS
-
     scales = dict.fromkeys(QUANTITIES, (qty_decimals, symbol))
-    scales["max_order_notional"] = (PRICE_DECIMALS + qty_decimals, currency)
+    scales["max_order_notional"] = (scale.decimals + qty_decimals, currency)
     return {
         name: app.units.read(given[name], decimals, "--" + name.replace("_", "-"), unit)
         for name, (decimals, unit) in scales.items()
@@ -298,10 +333,9 @@ def _given(terms: dict[str, Any]) -> dict[str, Any]:
     return given
 
 
-def _price(units: int) -> Decimal | str:
-    from exchange.client import decimal_price
+def _price(row: Instrument, units: int) -> Decimal | str:
 
-    return decimal_price(units) if units else ""
+    return PriceScale.of(row).decimal(units) if units else ""
 
 
 def _qty(row: Instrument, units: int) -> Decimal:
@@ -321,16 +355,16 @@ def _show(app: App, row: Instrument) -> None:
         "mic": row.mic,
         "status": enum_name(row, "status"),
         "phase": enum_name(row, "phase"),
-        "tick size": _price(row.tick_size),
+        "tick size": PriceScale.of(row).steps.decimal(row.tick_size),
         "lot size": _qty(row, row.lot_size),
         "qty decimals": row.qty_decimals,
         "min order qty": _qty(row, row.min_order_qty),
         "max order qty": _qty(row, row.max_order_qty),
         "max order notional": max_order_value(row),
-        "reference price": _price(row.reference_price),
+        "reference price": _price(row, row.reference_price),
         "static band bp": row.static_band_bp,
         "multiplier": row.contract_multiplier,
         "stp default": enum_name(row, "stp_default"),
-        "last": _price(row.last_px),
+        "last": _price(row, row.last_px),
     }
-    app.output.record(row, cells)
+    app.output.record(row, cells | optional_cells(row))

@@ -13,6 +13,7 @@ from cli.commands.data.products import write_orders
 from cli.commands.market.trading_status import status_words
 from cli.framework.output import Output
 from cli.framework.params import Whole
+from cli.framework.scales import Scale
 from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, with_app
 
@@ -69,25 +70,24 @@ def book(
         app.output.record(found, {})
         return
     app.output.note(
-        f"{symbol}  {status_words(found.status, instrument.qty_decimals)}  seq {found.seq}"
+        f"{symbol}  {status_words(found.status, Scale.of(instrument))}  seq {found.seq}"
     )
-    write_levels(app.output, found.bids, found.asks, instrument.qty_decimals)
+    write_levels(app.output, found.bids, found.asks, Scale.of(instrument))
 
 
 def write_levels(
     output: Output,
     bids: Sequence[PriceLevel | Level],
     asks: Sequence[PriceLevel | Level],
-    qty_decimals: int,
+    scale: Scale,
 ) -> None:
     """Both sides of a book next to each other."""
-    from exchange.client import decimal_of, decimal_price
 
     def cells(level: PriceLevel | Level | None) -> list[object]:
         if level is None:
             return ["", "", ""]
-        shown = decimal_of(level.qty, qty_decimals)
-        return [level.order_count, f"{shown:f}", f"{decimal_price(level.price):f}"]
+        shown = scale.qty(level.qty)
+        return [level.order_count, f"{shown:f}", f"{scale.price(level.price):f}"]
 
     output.table(
         ["orders", "qty", "bid", "ask", "qty", "orders"],

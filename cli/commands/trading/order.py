@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -13,10 +14,12 @@ from cli.commands.trading.order_terms import (
     new_order_options,
     terms_of,
 )
+from cli.commands.trading.quoting import mass_quote, protect
 from cli.commands.trading.reports import report_columns
 from cli.framework import exit_codes
 from cli.framework.output import canceled_by, enum_name, warn
 from cli.framework.params import Whole
+from cli.framework.scales import Scales, scales_of
 from cli.framework.suggestions import name_hint
 from cli.framework.times import MOMENT
 from cli.framework.units import RAW
@@ -27,6 +30,8 @@ if TYPE_CHECKING:
     from exchange.client.messages import Order
 
 order = noun("order", "Submit, change and inspect orders.")
+order.add_command(mass_quote)
+order.add_command(protect)
 
 OPTION_HINTS = {
     "STOP_PRICE_NOT_ALLOWED": "--stop needs --type stop or stop-limit, not yet triggered",
@@ -94,10 +99,13 @@ def submit(
       exctl order submit --member alice ABC buy 500 100.25 --display 50
       exctl order submit --member alice ABC buy 20000 --dark --min-qty 5000
       exctl order submit --member alice ABC buy 10 --type pegged --peg primary --offset -0.05
+      exctl order submit --member alice BTC-USD buy 0 --cash-qty 100
+      exctl order submit --member alice ABC sell 10 105 --parent entry1
+      exctl order submit --member alice CLK0 buy 1 -- -37.63
     """
     terms, instructions = terms_of(special), instructions_of(special)
 
-    async def work(client: AsyncClient) -> tuple[dict[str, int], OrderOutcome]:
+    async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
         outcome = await client.submit_order(
             symbol,
             side,
@@ -134,7 +142,7 @@ def cancel(
     """
     _named(orig_cl_ord_id, order_id)
 
-    async def work(client: AsyncClient) -> tuple[dict[str, int], OrderOutcome]:
+    async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
         outcome = await client.cancel_order(
             orig_cl_ord_id, order_id=order_id or 0, cl_ord_id=cl_ord_id
         )
@@ -171,12 +179,17 @@ def replace(
       exctl order replace --member alice a1 --price 100.10 --cl-ord-id a2
       exctl order replace --member alice s1 --stop 96.00
     """
+    from exchange.client import NotFoundError
+
     _named(orig_cl_ord_id, order_id)
     terms = terms_of(changed)
     if qty is None and price is None and terms is None:
         raise click.UsageError("give --qty, --price or terms to change")
 
-    async def work(client: AsyncClient) -> tuple[dict[str, int], OrderOutcome]:
+    async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
+        with suppress(NotFoundError):  # the exchange rejects an unknown order with a report
+            found = await client.get_order(orig_cl_ord_id, order_id=order_id or 0)
+            await client.price_scale(found.symbol)
         outcome = await client.replace_order(
             orig_cl_ord_id,
             order_id=order_id or 0,
@@ -196,6 +209,7 @@ def replace(
 @click.option("--symbol", default="", help="Only this instrument.")
 @click.option("--account", default="", help="Only this account.")
 @click.option("--side", type=click.Choice(["buy", "sell"], case_sensitive=False))
+@click.option("--quotes", is_flag=True, help="Only quotes.")
 @cl_ord_id_option
 @with_app
 def mass_cancel(
@@ -204,6 +218,7 @@ def mass_cancel(
     symbol: str,
     account: str,
     side: str | None,
+    quotes: bool,
     cl_ord_id: str | None,
 ) -> None:
     """Cancel your open orders that match the filters.
@@ -216,7 +231,7 @@ def mass_cancel(
 
     async def work(client: AsyncClient) -> MassCancelOutcome:
         return await client.mass_cancel(
-            symbol=symbol, account=account, side=side, cl_ord_id=cl_ord_id
+            symbol=symbol, account=account, side=side, cl_ord_id=cl_ord_id, quotes_only=quotes
         )
 
     outcome = app.run(work, member=member)
@@ -247,7 +262,7 @@ def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None) -> 
     """
     _named(cl_ord_id, order_id)
 
-    async def work(client: AsyncClient) -> tuple[dict[str, int], Order]:
+    async def work(client: AsyncClient) -> tuple[Scales, Order]:
         found = await client.get_order(cl_ord_id, order_id=order_id or 0, member=member or "")
         return await _scales(app, client), found
 
@@ -274,7 +289,7 @@ def list_orders(
       exctl -o jsonl order list --member alice --symbol ABC
     """
 
-    async def work(client: AsyncClient) -> tuple[dict[str, int], list[Order]]:
+    async def work(client: AsyncClient) -> tuple[Scales, list[Order]]:
         found = await client.list_orders(
             symbol=symbol, live_only=live, limit=limit, member=member or "", account=account
         )
@@ -320,13 +335,13 @@ async def _explain(
     warn(f"{reason}: {text}")
 
 
-async def _scales(app: App, client: AsyncClient) -> dict[str, int]:
+async def _scales(app: App, client: AsyncClient) -> Scales:
     if not app.output.is_table:
-        return {}
-    return {row.symbol: row.qty_decimals for row in await client.list_instruments()}
+        return scales_of(())
+    return scales_of(await client.list_instruments())
 
 
-def _tell(app: App, scales: dict[str, int], outcome: OrderOutcome) -> None:
+def _tell(app: App, scales: Scales, outcome: OrderOutcome) -> None:
     from exchange.client import as_dict
 
     output = app.output
@@ -350,11 +365,10 @@ def _tell(app: App, scales: dict[str, int], outcome: OrderOutcome) -> None:
     sys.exit(exit_codes.REFUSED if outcome.is_rejected else exit_codes.OK)
 
 
-def _order_columns(scales: dict[str, int]) -> Any:
-    from exchange.client import decimal_of, decimal_price
+def _order_columns(scales: Scales) -> Any:
 
     def qty(row: Order, units: int) -> object:
-        return decimal_of(units, scales.get(row.symbol, 0))
+        return scales[row.symbol].qty(units)
 
     return {
         "order": lambda row: row.order_id,
@@ -366,10 +380,10 @@ def _order_columns(scales: dict[str, int]) -> Any:
         "book": lambda row: enum_name(row, "book"),
         "tif": lambda row: enum_name(row, "time_in_force"),
         "qty": lambda row: qty(row, row.order_qty),
-        "price": lambda row: decimal_price(row.price) if row.price else "",
+        "price": lambda row: scales[row.symbol].price(row.price) if row.price else "",
         "status": lambda row: enum_name(row, "ord_status"),
         "cum": lambda row: qty(row, row.cum_qty),
         "leaves": lambda row: qty(row, row.leaves_qty),
-        "avg_px": lambda row: decimal_price(row.avg_px) if row.avg_px else "",
+        "avg_px": lambda row: scales[row.symbol].price(row.avg_px) if row.avg_px else "",
         "reason": lambda row: enum_name(row, "reject_reason"),
     }

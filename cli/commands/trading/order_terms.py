@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.framework.params import Whole
+from cli.framework.params import NUMBER, Whole
 
 if TYPE_CHECKING:
     from exchange.client import Terms
@@ -58,6 +58,15 @@ _OF_NEW_ORDERS = (
     ),
     click.option("--aon", is_flag=True, help="All or none; may rest, is not displayed."),
     click.option("--reduce-only", is_flag=True, help="May only reduce the position."),
+    click.option("--cash-qty", type=NUMBER, help="Currency to trade at market; give QTY as 0."),
+    click.option("--parent", metavar="ID", help="Entry order of which this is a bracket exit."),
+    click.option("--short", is_flag=True, help="Mark as a short sale."),
+    click.option("--short-exempt", is_flag=True, help="Mark as an exempt short sale."),
+    click.option(
+        "--capacity",
+        type=click.Choice(["agency", "principal", "riskless-principal"]),
+        help="Whether the member trades for a client or for itself.",
+    ),
     click.option(
         "--oco",
         metavar="ID",
@@ -96,7 +105,7 @@ def terms_of(given: dict[str, Any]) -> Terms | None:
     from exchange.client import Terms
 
     names = ("stop", "trail", "peg", "offset", "cap", "display", "min_qty", "stp_group", "oco")
-    found = {name: given[name] for name in names if given.get(name)}
+    found = {name: given[name] for name in (*names, "cash_qty", "parent") if given.get(name)}
     return Terms(**found) if found else None
 
 
@@ -111,9 +120,13 @@ def instructions_of(given: dict[str, Any]) -> dict[str, Any]:
         ("post_only_reprice", OrderFlag.POST_ONLY_REPRICE),
         ("aon", OrderFlag.ALL_OR_NONE),
         ("reduce_only", OrderFlag.REDUCE_ONLY),
+        ("short", OrderFlag.SHORT_SELL),
+        ("short_exempt", OrderFlag.SHORT_EXEMPT),
     ):
         if given[name]:
             flags |= flag
+    if given["capacity"]:
+        flags |= OrderFlag[given["capacity"].upper().replace("-", "_")]
     stp = given["stp"]
     return {
         "ord_type": given["ord_type"],

@@ -5,18 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cli.framework.output import canceled_by, enum_name
+from cli.framework.scales import Scales
 from exchange.files.safe_text import key_values, quoted
 
 if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, MassCancelReport
 
 
-def report_columns(scales: dict[str, int]) -> Any:
-    """Columns of reports; `scales` is qty_decimals by symbol."""
-    from exchange.client import decimal_of, decimal_price
+def report_columns(scales: Scales) -> Any:
+    """Columns of reports."""
 
     def qty(row: ExecutionReport, units: int) -> object:
-        return decimal_of(units, scales.get(row.symbol, 0))
+        return scales[row.symbol].qty(units)
 
     return {
         "exec": lambda row: row.exec_id,
@@ -27,10 +27,11 @@ def report_columns(scales: dict[str, int]) -> Any:
         "symbol": lambda row: row.symbol,
         "side": lambda row: enum_name(row, "side"),
         "qty": lambda row: qty(row, row.order_qty),
-        "price": lambda row: decimal_price(row.price) if row.price else "",
+        "price": lambda row: scales[row.symbol].price(row.price) if row.price else "",
         "last": lambda row: qty(row, row.last_qty) if row.last_qty else "",
-        "last_px": lambda row: decimal_price(row.last_px) if row.last_px else "",
+        "last_px": lambda row: scales[row.symbol].price(row.last_px) if row.last_px else "",
         "leaves": lambda row: qty(row, row.leaves_qty),
+        "fee": lambda row: row.commission,
         "poss_dup": lambda row: "yes" if row.poss_dup else "",
         "text": lambda row: (
             row.text or enum_name(row, "reject_reason") or enum_name(row, "cancel_reason")
@@ -38,7 +39,7 @@ def report_columns(scales: dict[str, int]) -> Any:
     }
 
 
-def report_line(row: ExecutionReport | MassCancelReport, scales: dict[str, int]) -> str:
+def report_line(row: ExecutionReport | MassCancelReport, scales: Scales) -> str:
     """One report as a line."""
     from exchange.client.messages import MassCancelReport
 

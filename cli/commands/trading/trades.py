@@ -8,6 +8,7 @@ import click
 
 from cli.framework.output import enum_name
 from cli.framework.params import Whole
+from cli.framework.scales import Scale
 from cli.framework.verb import App, Verb, with_app
 
 if TYPE_CHECKING:
@@ -29,7 +30,6 @@ def trades(app: App, symbol: str, limit: int) -> None:
       exctl trades ABC
       exctl -o jsonl trades ABC --limit 0
     """
-    from exchange.client import decimal_of, decimal_price
 
     async def ask(client: AsyncClient) -> tuple[Instrument, list[Trade]]:
         return await client.get_instrument(symbol), await client.list_trades(symbol, limit=limit)
@@ -41,8 +41,8 @@ def trades(app: App, symbol: str, limit: int) -> None:
         {
             "trade": lambda row: row.trade_id,
             "seq": lambda row: row.seq,
-            "price": lambda row: decimal_price(row.price),
-            "qty": lambda row: decimal_of(row.qty, instrument.qty_decimals),
+            "price": lambda row: Scale.of(instrument).price(row.price),
+            "qty": lambda row: Scale.of(instrument).qty(row.qty),
             "aggressor": lambda row: enum_name(row, "aggressor"),
             "type": lambda row: enum_name(row, "exec_type"),
             "book": lambda row: enum_name(row, "book"),

@@ -11,6 +11,7 @@ from cli.commands.trading.book import DEPTH, write_levels
 from cli.commands.trading.reports import report_line
 from cli.framework.output import enum_name, is_fancy
 from cli.framework.params import Whole
+from cli.framework.scales import Scale, scales_of
 from cli.framework.verb import App, Verb, member_option, noun, with_app
 
 if TYPE_CHECKING:
@@ -35,24 +36,24 @@ def watch_book(app: App, symbol: str, depth: int, limit: int | None) -> None:
     """
 
     async def work(client: AsyncClient) -> None:
-        qty_decimals = await client.qty_decimals(symbol)
+        scale = Scale.of(await client.get_instrument(symbol))
         count = 0
         async for book in client.watch_book(symbol):
             count += 1
-            _show_book(app, book, depth, qty_decimals)
+            _show_book(app, book, depth, scale)
             if count == limit:
                 return
 
     app.run(work)
 
 
-def _show_book(app: App, book: LocalBook, depth: int, qty_decimals: int) -> None:
+def _show_book(app: App, book: LocalBook, depth: int, scale: Scale) -> None:
     bids, asks = book.bids(depth), book.asks(depth)
     phase = book.phase.name.lower() if book.phase else ""
     if app.output.is_table and is_fancy():
         click.clear()
         click.echo(f"{book.symbol}  {phase}  seq {book.seq}")
-        write_levels(app.output, bids, asks, qty_decimals)
+        write_levels(app.output, bids, asks, scale)
         return
     told = {
         "symbol": book.symbol,
@@ -62,7 +63,7 @@ def _show_book(app: App, book: LocalBook, depth: int, qty_decimals: int) -> None
         "bids": [_level(row) for row in bids],
         "asks": [_level(row) for row in asks],
     }
-    best = f"{_best(book.best_bid, qty_decimals)} / {_best(book.best_ask, qty_decimals)}"
+    best = f"{_best(book.best_bid, scale)} / {_best(book.best_ask, scale)}"
     app.output.item(told, f"{book.seq} {book.symbol} {phase} {best}")
 
 
@@ -70,12 +71,11 @@ def _level(level: Level) -> dict[str, object]:
     return {"price": str(level.price), "qty": str(level.qty), "order_count": level.order_count}
 
 
-def _best(level: Level | None, qty_decimals: int) -> str:
-    from exchange.client import decimal_of, decimal_price
+def _best(level: Level | None, scale: Scale) -> str:
 
     if level is None:
         return "-"
-    return f"{decimal_of(level.qty, qty_decimals):f} @ {decimal_price(level.price):f}"
+    return f"{scale.qty(level.qty):f} @ {scale.price(level.price):f}"
 
 
 @watch.command("trades", cls=Verb)
@@ -91,15 +91,14 @@ def watch_trades(app: App, symbol: str, from_seq: int, limit: int | None) -> Non
       exctl watch trades ABC
       exctl -o jsonl watch trades ABC --from-seq 1
     """
-    from exchange.client import decimal_of, decimal_price
 
     async def work(client: AsyncClient) -> None:
-        scale = await client.qty_decimals(symbol)
+        scale = Scale.of(await client.get_instrument(symbol))
         count = 0
         async with client.trades(symbol, from_seq) as stream:
             async for row in stream:
                 count += 1
-                shown = f"{decimal_of(row.qty, scale):f} @ {decimal_price(row.price):f}"
+                shown = f"{scale.qty(row.qty):f} @ {scale.price(row.price):f}"
                 when = row.transact_time.ToJsonString()
                 told = enum_name(row, "exec_type")
                 if told != "trade":
@@ -141,7 +140,7 @@ def watch_executions(app: App, member: str | None, from_seq: int, limit: int | N
     """
 
     async def work(client: AsyncClient) -> None:
-        scales = {row.symbol: row.qty_decimals for row in await client.list_instruments()}
+        scales = scales_of(await client.list_instruments())
         count = 0
         async with client.executions(from_seq, member=member or "") as stream:
             async for row in stream:

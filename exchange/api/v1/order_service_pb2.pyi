@@ -431,3 +431,63 @@ class OrderSessionResponse(_message.Message):
     logon: LogonAck
     results: _containers.RepeatedCompositeFieldContainer[CommandResult]
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., logon: _Optional[_Union[LogonAck, _Mapping]] = ..., results: _Optional[_Iterable[_Union[CommandResult, _Mapping]]] = ...) -> None: ...
+
+class QuoteEntry(_message.Message):
+    __slots__ = ("symbol", "bid_size", "bid_px", "offer_size", "offer_px", "flags")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    BID_SIZE_FIELD_NUMBER: _ClassVar[int]
+    BID_PX_FIELD_NUMBER: _ClassVar[int]
+    OFFER_SIZE_FIELD_NUMBER: _ClassVar[int]
+    OFFER_PX_FIELD_NUMBER: _ClassVar[int]
+    FLAGS_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    bid_size: int
+    bid_px: int
+    offer_size: int
+    offer_px: int
+    flags: int
+    def __init__(self, symbol: _Optional[str] = ..., bid_size: _Optional[int] = ..., bid_px: _Optional[int] = ..., offer_size: _Optional[int] = ..., offer_px: _Optional[int] = ..., flags: _Optional[int] = ...) -> None: ...
+
+class MassQuoteRequest(_message.Message):
+    __slots__ = ("quote_id", "account", "entries")
+    QUOTE_ID_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    quote_id: str
+    account: str
+    entries: _containers.RepeatedCompositeFieldContainer[QuoteEntry]
+    def __init__(self, quote_id: _Optional[str] = ..., account: _Optional[str] = ..., entries: _Optional[_Iterable[_Union[QuoteEntry, _Mapping]]] = ...) -> None: ...
+
+class MassQuoteResponse(_message.Message):
+    __slots__ = ("header", "results")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    results: _containers.RepeatedCompositeFieldContainer[CommandResult]
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., results: _Optional[_Iterable[_Union[CommandResult, _Mapping]]] = ...) -> None: ...
+
+class SetQuoteProtectionRequest(_message.Message):
+    __slots__ = ("request_id", "account", "window_ns", "freeze_ns", "max_trades", "max_qty", "max_net_qty")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_NS_FIELD_NUMBER: _ClassVar[int]
+    FREEZE_NS_FIELD_NUMBER: _ClassVar[int]
+    MAX_TRADES_FIELD_NUMBER: _ClassVar[int]
+    MAX_QTY_FIELD_NUMBER: _ClassVar[int]
+    MAX_NET_QTY_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    account: str
+    window_ns: int
+    freeze_ns: int
+    max_trades: int
+    max_qty: int
+    max_net_qty: int
+    def __init__(self, request_id: _Optional[str] = ..., account: _Optional[str] = ..., window_ns: _Optional[int] = ..., freeze_ns: _Optional[int] = ..., max_trades: _Optional[int] = ..., max_qty: _Optional[int] = ..., max_net_qty: _Optional[int] = ...) -> None: ...
+
+class SetQuoteProtectionResponse(_message.Message):
+    __slots__ = ("header", "poss_dup")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...

@@ -59,6 +59,16 @@ class OrderServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersResponse.FromString,
                 _registered_method=True)
+        self.MassQuote = channel.unary_unary(
+                '/exchange.api.v1.OrderService/MassQuote',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteResponse.FromString,
+                _registered_method=True)
+        self.SetQuoteProtection = channel.unary_unary(
+                '/exchange.api.v1.OrderService/SetQuoteProtection',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionResponse.FromString,
+                _registered_method=True)
         self.GetOrder = channel.unary_unary(
                 '/exchange.api.v1.OrderService/GetOrder',
                 request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.GetOrderRequest.SerializeToString,
@@ -122,6 +132,20 @@ class OrderServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def MassQuote(self, request, context):
+        """Replaces an account's two-sided quotes in many instruments, in one log entry (R3.8).
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetQuoteProtection(self, request, context):
+        """Sets an own account's market-maker protection, resets its counters and ends a freeze.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetOrder(self, request, context):
         """Returns an order of this trading day, by order_id or by any cl_ord_id used for it.
         """
@@ -179,6 +203,16 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.MassCancelOrders,
                     request_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersResponse.SerializeToString,
+            ),
+            'MassQuote': grpc.unary_unary_rpc_method_handler(
+                    servicer.MassQuote,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteResponse.SerializeToString,
+            ),
+            'SetQuoteProtection': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetQuoteProtection,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionResponse.SerializeToString,
             ),
             'GetOrder': grpc.unary_unary_rpc_method_handler(
                     servicer.GetOrder,
@@ -319,6 +353,60 @@ class OrderService:
             '/exchange.api.v1.OrderService/MassCancelOrders',
             exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_order__service__pb2.MassCancelOrdersResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def MassQuote(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderService/MassQuote',
+            exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__service__pb2.MassQuoteResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SetQuoteProtection(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderService/SetQuoteProtection',
+            exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__service__pb2.SetQuoteProtectionResponse.FromString,
             options,
             channel_credentials,
             insecure,

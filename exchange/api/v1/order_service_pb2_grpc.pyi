@@ -46,6 +46,10 @@ class OrderServiceStub:
     """Changes quantity and/or price of one order."""
     MassCancelOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]
     """Cancels all own open orders that pass the filters."""
+    MassQuote: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]
+    """Replaces an account's two-sided quotes in many instruments, in one log entry (R3.8)."""
+    SetQuoteProtection: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.SetQuoteProtectionRequest, _order_service_pb2.SetQuoteProtectionResponse]
+    """Sets an own account's market-maker protection, resets its counters and ends a freeze."""
     GetOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.GetOrderRequest, _order_service_pb2.GetOrderResponse]
     """Returns an order of this trading day, by order_id or by any cl_ord_id used for it."""
     ListOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.ListOrdersRequest, _order_service_pb2.ListOrdersResponse]
@@ -75,6 +79,10 @@ class OrderServiceAsyncStub(OrderServiceStub):
     """Changes quantity and/or price of one order."""
     MassCancelOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]  # type: ignore[assignment]
     """Cancels all own open orders that pass the filters."""
+    MassQuote: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]  # type: ignore[assignment]
+    """Replaces an account's two-sided quotes in many instruments, in one log entry (R3.8)."""
+    SetQuoteProtection: _aio.UnaryUnaryMultiCallable[_order_service_pb2.SetQuoteProtectionRequest, _order_service_pb2.SetQuoteProtectionResponse]  # type: ignore[assignment]
+    """Sets an own account's market-maker protection, resets its counters and ends a freeze."""
     GetOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.GetOrderRequest, _order_service_pb2.GetOrderResponse]  # type: ignore[assignment]
     """Returns an order of this trading day, by order_id or by any cl_ord_id used for it."""
     ListOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.ListOrdersRequest, _order_service_pb2.ListOrdersResponse]  # type: ignore[assignment]
@@ -125,6 +133,22 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_order_service_pb2.MassCancelOrdersResponse, _abc.Awaitable[_order_service_pb2.MassCancelOrdersResponse]]:
         """Cancels all own open orders that pass the filters."""
+
+    @_abc_1.abstractmethod
+    def MassQuote(
+        self,
+        request: _order_service_pb2.MassQuoteRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_service_pb2.MassQuoteResponse, _abc.Awaitable[_order_service_pb2.MassQuoteResponse]]:
+        """Replaces an account's two-sided quotes in many instruments, in one log entry (R3.8)."""
+
+    @_abc_1.abstractmethod
+    def SetQuoteProtection(
+        self,
+        request: _order_service_pb2.SetQuoteProtectionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_service_pb2.SetQuoteProtectionResponse, _abc.Awaitable[_order_service_pb2.SetQuoteProtectionResponse]]:
+        """Sets an own account's market-maker protection, resets its counters and ends a freeze."""
 
     @_abc_1.abstractmethod
     def GetOrder(

@@ -79,7 +79,7 @@ RULES: dict[str, dict[P, str]] = {
     "OrderService": {
         P.ACCOUNT_READ: "GetOrder ListOrders GetPositions SubscribeExecutions",
         P.TRADE: "SubmitOrder CancelOrder ReplaceOrder MassCancelOrders",
-        P.ORDER_SESSION: "OrderSession",
+        P.ORDER_SESSION: "OrderSession MassQuote SetQuoteProtection",
     },
     "RecordService": {
         P.EVENTS_READ: "GetRecord ListRecords",

@@ -10,6 +10,7 @@ from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.gateway.access.principal import EVERY_MEMBER, member_id_of, readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
+from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.excerpt_stream import ExcerptStream
 from exchange.gateway.services.order_queries import OrderQueries
 from exchange.gateway.session.order_codec import OrderCodec, SessionMessage
@@ -25,11 +26,13 @@ from exchange.gateway.translate.orders import (
     new_order,
     replace_order,
 )
+from exchange.gateway.translate.quotes import mass_quote, quote_protection
 from exchange.model.codec import encode_command
 from exchange.model.command import MassCancel
 from exchange.model.enums import OrderFlag
 
 NO_SESSION = 0
+QUOTE_REPORTS_MAX = 8192
 
 
 class SessionBounds(NamedTuple):
@@ -108,6 +111,27 @@ class OrderServicer(OrderQueries):
             omitted_count=result.omitted_count,
         )
 
+    async def MassQuote(self, request: pb.MassQuoteRequest, call: Call) -> pb.MassQuoteResponse:
+        """Replace quotes in many instruments."""
+        directory = self._core.directory
+        member_id = member_id_of(call.principal, directory)
+        commands = mass_quote(request, member_id, directory, self._bounds.commands_max)
+        header, results = await self._carry_out_all(commands, member_id)
+        # Keep the response within a client's message limit; the stream has every report.
+        share = QUOTE_REPORTS_MAX // len(results)
+        for result in results:
+            result.omitted_count += len(result.reports[share:])
+            del result.reports[share:]
+        return pb.MassQuoteResponse(header=header, results=results)
+
+    async def SetQuoteProtection(
+        self, request: pb.SetQuoteProtectionRequest, call: Call
+    ) -> pb.SetQuoteProtectionResponse:
+        """Set the protection of an own account."""
+        directory = self._core.directory
+        command = quote_protection(request, member_id_of(call.principal, directory), directory)
+        return await AdminDesk(self._core).answer(command, pb.SetQuoteProtectionResponse)
+
     def OrderSession(self, messages: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """Order entry with many commands a message; bytes in, bytes out."""
         member_id = member_id_of(call.principal, self._core.directory)
@@ -132,14 +156,23 @@ class OrderServicer(OrderQueries):
     async def _carry_out(
         self, command: OrderEntry, member_id: int
     ) -> tuple[ResponseHeader, pb.CommandResult]:
-        outcome = await self._core.submit(encode_command(command, NO_SESSION), 1, owner=member_id)
-        mass_cancels = frozenset({0} if isinstance(command, MassCancel) else ())
-        (part,) = self._codec.encode(
-            SessionMessage(None, [0], b"", 1, [], mass_cancels),
+        header, (result,) = await self._carry_out_all([command], member_id)
+        return header, result
+
+    async def _carry_out_all(
+        self, commands: list[OrderEntry], member_id: int
+    ) -> tuple[ResponseHeader, list[pb.CommandResult]]:
+        body, count = b"".join(encode_command(one, NO_SESSION) for one in commands), len(commands)
+        outcome = await self._core.submit(body, count, owner=member_id)
+        mass_cancels = frozenset(n for n, one in enumerate(commands) if isinstance(one, MassCancel))
+        parts = self._codec.encode(
+            SessionMessage(None, list(range(count)), b"", count, [], mass_cancels),
             outcome,
             member_id,
             self._core.directory,
             bytes_max=RESPONSE_BYTES_MAX,
         )
-        (result,) = pb.OrderSessionResponse.FromString(part).results
-        return response_header(self._core, outcome.batch.head.log_index), result
+        results = [
+            one for part in parts for one in pb.OrderSessionResponse.FromString(part).results
+        ]
+        return response_header(self._core, outcome.batch.head.log_index), results

@@ -20,6 +20,7 @@ _ENDED = kinds_of(Canceled, Expired)  # counted only: a kill switch may cancel a
 
 _API_FIELDS = {
     "call_grace_ns": "call_grace_s",
+    "expiry_ts_ns": "expiry_time",
     "instrument": "symbol",
     "instrument_id": "symbol",
     "mask": "update_mask",

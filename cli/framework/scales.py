@@ -1,0 +1,41 @@
+"""Display an instrument's quantities and prices."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from decimal import Decimal
+from typing import TYPE_CHECKING, NamedTuple
+
+from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+
+if TYPE_CHECKING:
+    from exchange.client.messages import Instrument
+
+
+class Scale(NamedTuple):
+    """The units of one instrument."""
+
+    qty_decimals: int = 0
+    prices: PriceScale = DEFAULT_SCALE
+
+    @classmethod
+    def of(cls, instrument: Instrument) -> Scale:
+        """The units that an instrument declares."""
+        return cls(instrument.qty_decimals, PriceScale.of(instrument))
+
+    def qty(self, units: int) -> Decimal:
+        """A displayed quantity."""
+        return PriceScale(self.qty_decimals).decimal(units)
+
+    def price(self, units: int) -> Decimal:
+        """A displayed price; 0 for none."""
+        return self.prices.decimal(units) if units else Decimal(0)
+
+
+Scales = dict[str, Scale]
+
+
+def scales_of(instruments: Iterable[Instrument]) -> Scales:
+    """By symbol; an unknown symbol has the default."""
+    return defaultdict(Scale, {row.symbol: Scale.of(row) for row in instruments})

@@ -1,0 +1,104 @@
+"""Pairs, price scales, derivatives, quotes and records through `exctl` and a real exchange."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+
+import pytest
+
+
+@pytest.fixture
+def sh(exctl):
+    def run(line, code=0):
+        return re.sub(r" +", " ", exctl(*shlex.split(line), code=code).output)
+
+    return run
+
+
+def listed(sh, symbol, terms):
+    shown = sh(f"instrument add '{symbol}' {terms}")
+    sh(f"session open '{symbol}'")
+    return shown
+
+
+def test_a_coin_is_bought_by_amount_held_and_transferred(sh):
+    pair = "--asset-class crypto --base-asset SOL --currency OP --tick 0.01 --lot 0.001"
+    assert "base asset SOL" in listed(sh, "SOL/OP", f"{pair} --min-order-notional 5")
+    assert "5493001KJ" in sh("member add carl --lei 5493001KJTIIGC8Y1R12")
+    assert "check digits" in sh("member update carl --lei 5493001KJTIIGC8Y1R13", 1)
+    sh("limits set carl carl --type cash")
+    sh("cash adjust carl carl OP 100 --reason in")
+    sh("order submit --member bob SOL/OP sell 10 40 --short --capacity principal")
+    assert "of 5 OP" in sh("order submit --member carl SOL/OP buy 0.1 40", 1)
+    assert " 2.5 40 " in sh("order submit --member carl SOL/OP buy 0 --cash-qty 100")
+    sh("cash hold carl carl SOL 2")
+    sh("cash transfer carl alice SOL 0.6 --reason gift", 1)
+    sh("cash transfer carl alice/alice SOL 0.5 --reason gift")
+    assert "SOL 2 " in sh("account show carl")
+
+
+@pytest.mark.parametrize(
+    ("symbol", "terms", "price", "other"),
+    [
+        ("OIL", "--asset-class future --tick 0.01 --min-price -100", "-37.63", "0"),
+        ("PEPE", "--asset-class crypto --tick 0.000000000001", "0.000000001234", "0.000000001235"),
+        ("IDR", "--asset-class crypto --tick 1000", "95000000000", "95000001000"),
+    ],
+)
+def test_prices_are_typed_and_shown_in_the_instruments_scale(sh, symbol, terms, price, other):
+    listed(sh, symbol, f"{terms} --reference-price {price}")
+    assert f"price {other}\n" in sh(f"instrument update {symbol} --reference-price {other}")
+    sh(f"order submit --member bob --cl-ord-id {symbol} {symbol} sell 5 -- {other}")
+    assert f" 5 {price} " in sh(f"order replace --member bob {symbol} --price {price}")
+    assert f" 2 {price} " in sh(f"order submit --member alice {symbol} buy 2")
+    for verb in (f"book {symbol}", f"trades {symbol}", "account show alice", "order list"):
+        assert f" {price} " in sh(verb)
+    trade = json.loads(sh(f"-o json trades {symbol}"))["trades"][0]["trade_id"]
+    sh(f"correct {trade} --price {other} --reason typo --yes")
+    assert f"last {other}\n" in sh(f"instrument show {symbol}")
+
+
+def test_option_terms_survive_an_adjustment_and_a_rename(sh):
+    listed(sh, "FB", "--tick 0.0001 --tick-table 1:0.01 --isin US30303M1027")
+    sh("cash deliver alice alice FB 10 --reason in")
+    sh("cash transfer alice bob FB 4 --position --price 10 --reason give-up")
+    option = "FB    300118C00150000"
+    terms = "--underlying FB --strike 150 --option-type call --style american --expiry +30d"
+    listed(sh, option, f"--asset-class option --tick 0.05 --contract-multiplier 100 {terms}")
+    assert "tick table 1:0.01" in sh("instrument rename FB META")
+    shown = sh(f"instrument update '{option}' --strike 75 --allocation pro_rata")
+    assert "underlying META\nstrike 75\noption type call\nstyle american" in shown
+    assert "check digit" in sh("instrument update META --isin US30303M1028", 1)
+
+
+def test_a_bond_is_priced_in_percent_of_its_face_value(sh):
+    terms = "--face-value 1000 --coupon 4.25 --coupons-per-year 2 --expiry +900d"
+    shown = listed(sh, "T30", f"--asset-class bond --tick 0.01 {terms}")
+    assert "multiplier 10\n" in shown
+    assert "coupon % 4.25\n" in shown
+
+
+def test_protection_pulls_quotes(sh):
+    listed(sh, "QQ", "--tick 0.01")
+    sh("order protect --member bob --window 1m --max-qty 5 --units-of QQ")
+    quote = "order mass-quote --member bob QQ 10@9.99 10@10.01"
+    sh(quote)
+    sh("order submit --member alice QQ buy 5")
+    assert "9.99" not in sh("book QQ")
+    sh(quote, 1)
+    sh("order protect --member bob")
+    sh(quote)
+    sh("order mass-quote --member bob QQ 10@9.98 -")
+    assert "canceled 1" in sh("order mass-cancel --member bob --quotes")
+    assert "QTY@PRICE" in sh("order mass-quote --member bob QQ 10 -", 2)
+
+
+def test_records(sh):
+    sh("record put desk a hello --if-version 0")
+    sh("record put desk a again --if-version 0", 1)
+    assert "value hello" in sh("record get desk a")
+    assert "\na " in sh("record list desk")
+    sh("record delete desk a --yes")
+    sh("record get desk a", 1)
