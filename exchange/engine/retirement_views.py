@@ -12,7 +12,7 @@ from exchange.model.retirement import IdWindow
 
 
 class RetiredId(msgspec.Struct, frozen=True, gc=False):
-    """The compact record of a used client order id; 24 bytes in the native engine.
+    """The compact record of a used client order id; 22 bytes in the native engine.
 
     Attributes:
         key: 64-bit hash of the member and the id.

@@ -25,7 +25,7 @@ class Arena {
       limit_ += kHugePage;
     }
   }
-  Region region_;
+  Region region_{2};
   uint8_t *next_ = begin(), *limit_ = begin();
 };
 

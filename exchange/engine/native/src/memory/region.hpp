@@ -14,7 +14,11 @@ namespace lockstep {
 // from front to back. A process has 128 TB of addresses, for as many engines as that gives.
 class Region {
  public:
-  Region() : begin_(map_pages(size_, PROT_NONE, MAP_NORESERVE)) {}
+  Region() : Region(1) {}
+  // For what can fill at most one of so many parts of the memory.
+  explicit Region(size_t parts)
+      : size_((reserved() / parts + kHugePage - 1) / kHugePage * kHugePage),
+        begin_(map_pages(size_, PROT_NONE, MAP_NORESERVE)) {}
   Region(const Region&) = delete;
   Region& operator=(const Region&) = delete;
   ~Region() { munmap(begin_, size_); }
@@ -47,7 +51,7 @@ class Region {
     return std::min(kBytesMax, (memory / kHugePage + 1) * kHugePage);
   }
   static constexpr size_t kBytesMax = size_t{1} << 37;  // as far as a Ref reaches
-  const size_t size_ = reserved();
+  const size_t size_;
   uint8_t* begin_;
   size_t used_ = 0, open_ = 0;
 };

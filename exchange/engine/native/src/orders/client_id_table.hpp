@@ -121,7 +121,7 @@ class NameTable {
     for (size_t i = 0; i < count; ++i) part_of(taken[i].hash)->put(taken[i]);
   }
 
-  Region region_;
+  Region region_{4};
   Pool<Part> parts_;
   std::vector<Part*> directory_;
   std::vector<Slot> crowd_;

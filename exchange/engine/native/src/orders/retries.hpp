@@ -40,7 +40,7 @@ template <class Command>
     const PackedId* record = s.retired.find(origin.name);
     if (record->fingerprint != static_cast<uint32_t>(origin.fingerprint)) return false;
     e.outcome = record->outcome;
-    e.reason = record->reason;
+    e.reason = record->reason();
     if (e.outcome != EventKind::REJECTED_)
       e.order.order_id = record->ref;
     else if constexpr (std::is_same_v<Command, NewOrder>)

@@ -111,9 +111,8 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
   }
 }
 
-[[gnu::always_inline]] inline void retire(State& s, const RecentId& id) {
+[[gnu::always_inline]] inline void retire(State& s, const RecentId& id, const NameKey& name) {
   const Remembered* r = id.name;
-  NameKey name(r->member_id, r->name());
   RetiredId record{name.key, static_cast<uint32_t>(r->fingerprint()), r->outcome, r->reason,
                    r->is_refused() ? r->ts_ns / 1'000'000 : r->order_id,
                    id.ts_ns - r->ts_ns > kLateNamesNs};
@@ -130,12 +129,24 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
 [[gnu::noinline]] inline void after_entry(State& s) {
   size_t keep = s.window.id_window.recent, count = earlier(s.recent.size(), keep);
   if (count) {
-    auto id = s.recent.begin(), ahead = id + static_cast<ptrdiff_t>(std::min<size_t>(keep, 12));
-    for (size_t left = count; left--; ++id, ++ahead) {
-      prefetch(ahead->name);
-      prefetch(ahead->name + 1);
-      if (ahead->order) prefetch_whole(ahead->order);
-      retire(s, *id);
+    // A few at a time, in three passes: each fetches the memory that the next one needs.
+    constexpr size_t kFew = 32;
+    const RecentId* few[kFew];
+    NameKey names[kFew];
+    auto id = s.recent.begin();
+    for (size_t done = 0; done < count; done += kFew) {
+      size_t size = std::min(kFew, count - done);
+      for (size_t i = 0; i < size; ++i, ++id) {
+        few[i] = &*id;
+        prefetch(id->name);
+        prefetch(id->name + 1);
+      }
+      for (size_t i = 0; i < size; ++i) {
+        names[i] = NameKey(few[i]->name->member_id, few[i]->name->name());
+        s.names->prefetch(names[i].hash);
+        if (few[i]->order) prefetch_whole(few[i]->order);
+      }
+      for (size_t i = 0; i < size; ++i) retire(s, *few[i], names[i]);
     }
     s.recent.erase(s.recent.begin(), id);
     s.retired.flush();

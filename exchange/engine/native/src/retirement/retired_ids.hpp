@@ -12,18 +12,20 @@
 
 namespace lockstep {
 
-struct PackedId {
+// A RetiredId. The last id of an order has no reason, and only that id has an instrument.
+struct [[gnu::packed]] PackedId {
   uint64_t key;
-  uint64_t ref : 48, reason : 12, ord_status : 4;
+  uint64_t ref : 46, outcome : 4, ord_status : 4, is_aged : 1, is_day_trade : 1;
+  uint32_t instrument_id : 24;  // or the reason
   uint32_t fingerprint;
-  uint32_t instrument_id : 26, outcome : 4, is_aged : 1, is_day_trade : 1;
 
+  uint16_t reason() const { return ord_status ? 0 : uint16_t(instrument_id); }
   RetiredId row() const {
-    return {key, fingerprint, uint8_t(outcome), uint16_t(reason), ref, uint8_t(is_aged),
-            uint8_t(ord_status), instrument_id, uint8_t(is_day_trade)};
+    return {key, fingerprint, uint8_t(outcome), reason(), ref, uint8_t(is_aged),
+            uint8_t(ord_status), ord_status ? instrument_id : 0u, uint8_t(is_day_trade)};
   }
 };
-static_assert(sizeof(PackedId) == 24);
+static_assert(sizeof(PackedId) == 22);
 
 class RetiredIds {
  public:
@@ -60,8 +62,9 @@ class RetiredIds {
     if (q.end % kChunk == 0) [[unlikely]] add_chunk(q, member_id);
     auto place = static_cast<uint32_t>(q.tail * kChunk + q.end++ % kChunk);
     if (is_released) q.released = q.end;
-    records_[place] = {r.key, r.ref, r.reason, r.ord_status, r.fingerprint, r.instrument_id,
-                       r.outcome, r.is_aged, r.is_day_trade};
+    lockstep::prefetch(records_ + place + 8);
+    records_[place] = {r.key, r.ref, r.outcome, r.ord_status, r.is_aged, r.is_day_trade,
+                       r.ord_status ? r.instrument_id : r.reason, r.fingerprint};
     ++size_;
     if (r.ord_status) by_order_.put(r.ref, place, member_id);
     index_.prefetch(r.key);
