@@ -118,10 +118,13 @@ class Authentication:
     async def bearer(self, token: str, address: str = "") -> Principal:
         """The owner of KEY:SECRET, a session token, or a token from the nodes' token file."""
         identities = self._identities
+        key = token.partition(":")[0]
+        if identities.has_secret(token):
+            with self._audited(key, address):
+                return identities.owner(key, address)
         if identities.handles(token):
-            if not identities.has_secret(token):
-                await self.catch_up()
-            with self._audited(token.partition(":")[0], address):
+            await self.catch_up()
+            with self._audited(key, address):
                 return identities.verify(token, address)
         with self._audited("", address):
             if not token:
