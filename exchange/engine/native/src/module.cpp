@@ -195,6 +195,7 @@ PyObject* query(PyObject* object, PyObject* args) {
         else if (name == "trade_record") q.trade_record(a);
         else if (name == "usage") q.usage();
         else if (name == "depth") q.depth(id, d);
+        else if (name == "queue") q.queue(id, static_cast<int>(id_2), d);
         else if (name == "positions") q.positions(id);
         else if (name == "limits") q.limits(id);
         else if (name == "balances") q.balances(id);

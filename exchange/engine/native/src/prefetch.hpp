@@ -126,14 +126,14 @@ class Lookahead {
     reach_for_line(h.met->account_id, h.met->instrument_id, h.met->is_buy());
   }
   // What an account has reserved on a side: the first cache line of two is that of buying.
-  // One with limits is valued, which reads all of the line: that is given back.
+  // One with limits is valued, which reads all of the line: it is returned unless headroom spares that.
   const Line* reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
     const AccountEntry* a = s_.account(account_id);
     const Line* line = a ? a->find(instrument_id) : nullptr;
     if (!line) return nullptr;
     if (a->has_limits) {
       prefetch_whole(line);
-      return line;
+      return a->headroom.era ? nullptr : line;
     }
     lines(reinterpret_cast<const char*>(line) + (buys ? 0 : 64), 1);
     return nullptr;

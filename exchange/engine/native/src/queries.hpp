@@ -120,6 +120,12 @@ class Queries {
       }
     }
   }
+  void queue(uint32_t id, int side, int64_t price) {
+    Listing* l = s_.listing(id);
+    if (Level* level = l ? l->book.side(side).find(price) : nullptr)
+      for (Order* o = level->queue.head; o; o = o->next)
+        row(PairRow{o->order_id, static_cast<uint64_t>(o->meets_qty())});
+  }
   void positions(uint32_t account_id) {
     if (!account_id) {
       for (auto& a : s_.accounts) positions(*a);

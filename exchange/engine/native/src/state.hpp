@@ -346,8 +346,8 @@ struct State {
     if (!more_qty && !more) return;
     at(o).open_qty += static_cast<uint64_t>(more_qty);
     Line& line = line_of(owner(o), o->instrument_id);
-    stakes.line_changes(owner(o), line);
     Int256 value = product(more, at(o).scale64);
+    stakes.orders_change(owner(o), at(o), line, o->is_buy(), more_qty, value);
     if (o->is_buy()) {
       line.buy_qty += more_qty;
       line.buy_value += value;
@@ -384,6 +384,13 @@ struct State {
     stakes.line_changes(purse(account_id), line);
     line.qty += qty;
   }
+  // The same for a trade, which added `cost` to the line's cost.
+  [[gnu::always_inline]] void trade_position(uint32_t account_id, Line& line, int64_t qty, const Int256& cost) {
+    if (line.has_reducers) moved.push_back({account_id, line.instrument_id});
+    line.qty += qty;
+    AccountEntry& a = purse(account_id);
+    if (a.valued_in == stakes.era()) stakes.traded(a, at(line.instrument_id), line, qty, cost);
+  }
   Int256 withdrawal_hold(uint32_t account_id, uint32_t currency) const {
     auto found = withdrawal_holds.find({account_id, currencies[currency]});
     return found == withdrawal_holds.end() ? Int256() : Int256(found->second);
@@ -403,6 +410,7 @@ struct State {
   [[gnu::always_inline]]
   void add_cash(uint32_t account_id, uint32_t currency, const Int256& amount) {
     if (amount.zero()) return;
+    stakes.needs_sweep(purse(account_id));
     auto& cash = purse(account_id).cash;
     for (auto& [id, now] : cash)
       if (id == currency) {

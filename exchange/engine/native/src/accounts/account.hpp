@@ -5,6 +5,7 @@
 #include <map>
 
 #include "book/order.hpp"
+#include "risk/headroom.hpp"
 
 namespace lockstep {
 
@@ -16,6 +17,8 @@ struct Stake;  // valuation_cache.hpp
 struct Sums {
   Int256 equity, gross, worst, buys, fees, buy_fees;
   Int256 owed;  // what securities that it owes cost, beyond the buys that are open there
+  Int256 exposure;     // at least `worst`, and never raised by a cancel
+  int64_t shorts = 0;  // short positions
 
   // One of its parts becomes another.
   void exchange(const Sums& former, const Sums& now) {
@@ -26,6 +29,8 @@ struct Sums {
     fees += now.fees - former.fees;
     buy_fees += now.buy_fees - former.buy_fees;
     owed += now.owed - former.owed;
+    exposure += now.exposure - former.exposure;
+    shorts += now.shorts - former.shorts;
   }
 };
 
@@ -55,8 +60,10 @@ struct alignas(64) Line {
   uint32_t instrument_id = 0;
   bool has_holding = false;
   bool has_reducers = false;  // live reduce-only orders
+  bool is_stale = false;      // its stake is in `stale` of its account
   uint32_t contingent = 0;    // live contingent orders (R3.5)
   Stake* stake = nullptr;
+  uint64_t watched_in = 0;  // the era in which its stake is among the instrument's `watchers`
 };
 
 // The open orders of an account that came over one session (0 = none).
@@ -70,8 +77,10 @@ struct AccountEntry {
   std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
   uint32_t open_count = 0;
   bool has_limits = false;
+  bool is_swept = false;   // the margin sweep may skip it
   uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;
+  Headroom headroom;
   std::vector<std::pair<uint32_t, Sums>> totals;  // of its stakes, by currency
   std::vector<Stake*> stale;
   std::vector<std::pair<uint32_t, Int256>> cash;

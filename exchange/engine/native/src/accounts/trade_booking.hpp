@@ -80,7 +80,7 @@ inline void settle_finally(State& s, Emitter& out, Listing& l, int64_t price, co
 inline Int256 take_side(State& s, const TradeRecord& r, uint32_t account_id, Line& held,
                         int64_t qty, const Int256& value) {
   Int256 realised = close_out(held, qty, r.price, r.scale, value);
-  s.move_position(account_id, held, qty);
+  s.trade_position(account_id, held, qty, value + realised);
   return realised;
 }
 

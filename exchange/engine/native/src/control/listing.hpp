@@ -6,6 +6,7 @@
 #include "book/late_trades.hpp"
 #include "control/session_state.hpp"
 #include "book/stop_index.hpp"
+#include "risk/headroom.hpp"
 
 namespace lockstep {
 
@@ -89,12 +90,18 @@ struct Listing {
   bool has_entry_rules = false;  // entry_rules.hpp checks even its plain orders
   uint64_t open_qty = 0;         // of all orders that are not suspended
   int64_t last_price = 0, last_qty = 0;
+  Corridor corridor;              // of the marks for which headroom holds
+  bool is_corridor_kept = false;  // the mark is known to be inside
+  int64_t adv_qty = 0;            // cached from `State::adv_qty`
+  uint64_t adv_in = 0;            // in this era of `Stakes`
   Instrument instrument;
   Book book;
   Notes<int64_t> prints;  // trades that the stops have not seen
   int64_t kept_mark = 0;   // `quoted_mark`, as `marked` were valued at it
   uint64_t marked_in = 0;  // the era of `Stakes` in which that holds
   std::vector<Stake*> marked;
+  uint64_t corridor_in = 0;      // the era in which `corridor` and `watchers` hold
+  std::vector<Stake*> watchers;  // whose owners rely on the corridor
   SessionState session;
   Int256 scale;  // cash units per price unit and base unit
   int64_t peg_bid = 0, peg_ask = 0;

@@ -34,6 +34,7 @@ inline void put_account_limits(State& s, const AccountLimits& limits) {
   none.account_id = limits.account_id;
   a.has_limits = limits != none;
   a.limits = limits;
+  s.stakes.sweep_again(a);
   if (limits.account_type == AccountType::MARGIN_)
     s.margin_accounts.insert(limits.account_id);
   else

@@ -107,10 +107,20 @@ inline void postpone_liquidations(State& s, uint64_t until_ns) {
       set_deadline(s, key.first, key.second, until_ns);
 }
 
-// Timer MARGIN_SWEEP: judges every margin account, by account and currency.
+// Timer MARGIN_SWEEP: judges the margin accounts, by account and currency. One whose headroom rules
+// out a call is skipped until it changes or one of its marks leaves its corridor.
 inline void sweep(State& s, Emitter& out) {
   s.sweep_ts_ns = 0;
-  std::set<uint32_t> accounts = s.margin_accounts;
+  std::set<uint32_t> accounts;
+  for (uint32_t id : s.stakes.take_unswept(s.margin_accounts)) {
+    AccountEntry& a = *s.account(id);
+    a.is_swept = false;
+    if (a.limits.account_type != AccountType::MARGIN_) continue;
+    a.is_swept = is_clear_of_margin_call(s, a);
+    if (a.is_swept) continue;
+    accounts.insert(accounts.end(), id);
+    s.stakes.sweep_again(a);
+  }
   for (auto& [key, deadline] : s.calls) accounts.insert(key.first);
   for (uint32_t account_id : accounts) {
     std::set<std::string> currencies;

@@ -4,14 +4,13 @@
 // case nor opens a position: an account can always reduce.
 #pragma once
 
+#include "risk/headroom_checks.hpp"
 #include "risk/rate.hpp"
 #include "risk/pair_funds.hpp"
 #include "risk/restrict.hpp"
 #include "accounts/trade_booking.hpp"
 
 namespace lockstep {
-
-inline constexpr uint64_t kDayTradesAllowed = 3;
 
 // What an order or replace would add to the open orders of its account.
 struct Ask {
@@ -41,9 +40,18 @@ inline bool is_order_too_large(const AccountLimits& limits, const Listing& l, in
          qty > base_limit(limits.max_order_qty, limits.flags & AccountFlag::DISPLAY_ORDER_QTY_, l);
 }
 
-inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask) {
+inline int64_t adv_of(const State& s, Listing& l) {
+  if (l.adv_in != s.stakes.era()) [[unlikely]] {
+    auto found = s.adv_qty.find(l.id());
+    l.adv_qty = found == s.adv_qty.end() ? 0 : found->second;
+    l.adv_in = s.stakes.era();
+  }
+  return l.adv_qty;
+}
+
+[[gnu::always_inline]]
+inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask, const Line& line) {
   const Change& c = ask.change;
-  Line& line = s.line(ask.account_id, c.instrument_id);
   if (limits.max_position && c.qty > 0) {
     i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
     i128 worst = open_qty(s, ask.account_id, line, c.side) + c.qty + (c.side == Side::BUY_ ? held : -held);
@@ -51,10 +59,8 @@ inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& 
     if (worst > base_limit(limits.max_position, is_displayed, ask.listing))
       return R::POSITION_LIMIT_EXCEEDED_;
   }
-  auto adv = s.adv_qty.find(c.instrument_id);
-  if (adv != s.adv_qty.end() && adv->second && limits.adv_bp && c.qty > 0 &&
-      static_cast<i128>(ask.order_qty) * kBasisPoints >
-          static_cast<i128>(adv->second) * limits.adv_bp)
+  int64_t adv = limits.adv_bp && c.qty > 0 ? adv_of(s, ask.listing) : 0;
+  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp)
     return R::MARKET_IMPACT_TOO_LARGE_;
   if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && opens(s, ask, line))
     return R::ACCOUNT_TYPE_NOT_ALLOWED_;
@@ -90,20 +96,13 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
     return R::CONCENTRATION_EXCEEDED_;
   if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises &&
       (s.rules_version < kRules9 || ask.listing.currency == "USD")) {
-    uint64_t count = 0;
-    for (auto& [day, n] : s.account(ask.account_id)->day_trades) count += n;
-    Int256 least = Int256(int64_t{25'000}) * Int256(int64_t{1'000'000'000'000'000'000});
-    if (count >= kDayTradesAllowed && then.equity < least) return R::DAY_TRADE_LIMIT_REACHED_;
+    if (then.equity < kDayTraderEquity && has_used_day_trades(*s.account(ask.account_id)))
+      return R::DAY_TRADE_LIMIT_REACHED_;
   }
   return 0;
 }
 
-// R8.9 to R8.13.
-inline Reason refuse_exposure(State& s, const Ask& ask) {
-  const AccountLimits* limits = limits_of(s, ask.account_id);
-  if (!limits || ask.is_less()) return 0;
-  if (Reason r = refuse_position(s, *limits, ask)) return r;
-  if (ask.listing.is_pair) return refuse_pair_funds(s, *limits, ask.change);
+[[gnu::noinline]] inline Reason refuse_by_valuation(State& s, const AccountLimits* limits, const Ask& ask) {
   Prospect then = appraise(s, ask.account_id, ask.change);
   bool raises = then.is_worse || opens(s, ask, s.line(ask.account_id, ask.change.instrument_id));
   if (s.has_cross_margin && limits->account_type == AccountType::MARGIN_) {
@@ -113,7 +112,23 @@ inline Reason refuse_exposure(State& s, const Ask& ask) {
     then.worst_of_one = whole.worst_of_one;
     then.fees = whole.fees + whole.written_worst;
   }
-  return refuse_money(s, *limits, ask, then, raises);
+  Reason reason = refuse_money(s, *limits, ask, then, raises);
+  if (!reason) renew_headroom(s, *s.account(ask.account_id));
+  return reason;
+}
+
+// R8.9 to R8.13.
+[[gnu::hot]] inline Reason refuse_exposure(State& s, const Ask& ask) {
+  const AccountLimits* limits = limits_of(s, ask.account_id);
+  if (!limits || ask.is_less()) return 0;
+  AccountEntry& a = *s.account(ask.account_id);
+  Line& line = s.line_of(a, ask.change.instrument_id);
+  if (Reason r = refuse_position(s, *limits, ask, line)) return r;
+  if (ask.listing.is_pair) return refuse_pair_funds(s, *limits, ask.change);
+  bool is_uncovered = limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ &&
+                      opens(s, ask, line);
+  if (!is_uncovered && fits_headroom(s, a, ask.listing, line, ask.change)) [[likely]] return 0;
+  return refuse_by_valuation(s, limits, ask);
 }
 
 // What an order adds that goes from one quantity and notional (in price units) to another: of two

@@ -19,6 +19,12 @@ inline const FeeSchedule* schedule_of(const State& s, uint32_t instrument_id, ui
 }
 inline Int256 fee_of(const Int256& value, int64_t ppm) {
   if (!ppm) return {};
+  if (!(value.w[3] | value.w[2] | value.w[1] >> 46)) [[likely]] {  // a rate has 17 bits
+    u128 scaled = value.low() * static_cast<uint64_t>(std::abs(ppm));
+    uint64_t d = kFeeScale, high = static_cast<uint64_t>(scaled >> 64), rest = high % d;
+    i128 fee = i128{high / d} << 64 | divide_word(rest, static_cast<uint64_t>(scaled), d);
+    return ppm > 0 ? fee : -fee;
+  }
   Int256 fee = floor_div(times(value, static_cast<uint64_t>(std::abs(ppm))), kFeeScale);
   return ppm > 0 ? fee : -fee;
 }
@@ -171,6 +177,7 @@ inline PairFlows flows_of(State& s, const AccountEntry& a, const Line& line, con
   Int256 sold = max(sells, at_mark(sell_qty, mark, l));
   Int256 worst = max(side_case(line.qty, value, buy_qty, buys),
                      side_case(-line.qty, -value, sell_qty, sold));
+  if (line.has_reducers) [[unlikely]] sold = max(sold, at_mark(line.sell_qty, mark, l));
   Int256 buy_fees = fee_of(buys, stake.fee_ppm);
   return {.equity = equity_of(value, l, line),
           .gross = abs(value),
@@ -178,7 +185,9 @@ inline PairFlows flows_of(State& s, const AccountEntry& a, const Line& line, con
           .buys = is_future ? Int256() : buys,
           .fees = buy_fees + fee_of(sells, stake.fee_ppm),
           .buy_fees = buy_fees,
-          .owed = !is_future && line.qty < 0 ? max(-value - buys, Int256()) : Int256()};
+          .owed = !is_future && line.qty < 0 ? max(-value - buys, Int256()) : Int256(),
+          .exposure = abs(value) + max(buys, sold),
+          .shorts = line.qty < 0};
 }
 
 // An account, with totals that are up to date.

@@ -3,7 +3,7 @@
 //
 // No part of the state: the sums are always those that valuing every line anew would give. So
 // whoever changes what `sums_of` (valuation.hpp) reads says so here. An account that nobody has
-// valued has no stakes.
+// valued has no stakes. The same reports keep each account's headroom (headroom.hpp) valid.
 #pragma once
 
 #include "accounts/account.hpp"
@@ -15,7 +15,6 @@ struct alignas(64) Stake {
   Line* line = nullptr;
   AccountEntry* owner = nullptr;
   uint32_t fee_ppm = 0;    // the most that the owner pays there
-  bool is_stale = false;   // it stands in `stale` of its owner
   bool is_marked = false;  // it stands in `marked` of its instrument
   Sums sums;               // as they stand in the totals of its owner
 };
@@ -26,27 +25,91 @@ class Stakes {
 
   // Position, cost or open orders of a line change.
   [[gnu::always_inline]] void line_changes(AccountEntry& a, Line& line) {
-    if (a.valued_in == era_) outdate(a, line);
+    if (a.valued_in != era_) return;
+    outdate(a, line);
+    revoke(a);
+  }
+  // The same, keeping the headroom, for a signed change to the open orders of one side.
+  [[gnu::always_inline]] void orders_change(AccountEntry& a, Listing& l, Line& line, bool is_buy,
+                                            int64_t qty, const Int256& value) {
+    if (a.valued_in != era_) return;
+    if (!line.is_stale) outdate(a, line);
+    if ((qty > 0 || !value.negative()) && a.headroom.era == era_) add_order(a, l, line, is_buy, qty, value);
+  }
+  // And for a booked trade of a signed quantity, which added `cost` to the line's cost.
+  [[gnu::noinline]] void traded(AccountEntry& a, Listing& l, Line& line, int64_t qty, const Int256& cost) {
+    if (!line.is_stale) outdate(a, line);
+    needs_sweep(a);
+    Bounds* b = a.headroom.era == era_ ? bounds_for(a, l, line, qty > 0) : nullptr;
+    if (!b || !l.corridor.high) return revoke(a);
+    Int256 most = product(i128{std::abs(qty)} * l.corridor.high, l.scale64);
+    Int256 gain = qty > 0 ? product(i128{qty} * l.corridor.low, l.scale64) : -most;
+    if (l.is_future()) gain -= line.qty == qty ? line.cost : cost;
+    b->equity = saturated(gain + b->equity);
+    b->gross += saturated(most);
+    b->exposure += saturated(most);
+    b->has_shorts |= line.qty < 0;
+    if (!b->fits()) revoke(a);
   }
   // The last price of an instrument changes, its best bid or ask, or its phase.
   [[gnu::always_inline]] void mark_may_move(Listing& l) {
+    if (std::exchange(l.is_corridor_kept, false)) unchecked_.push_back(&l);
     if (!l.is_mark_kept) return;
     l.is_mark_kept = false;
     in_doubt_.push_back(&l);
   }
   // Anything may change: each account is valued whole when it is next asked for.
   void forget() { ++era_; }
+  uint64_t era() const { return era_; }
+
+  [[gnu::always_inline]] bool has_headroom(const AccountEntry& a) {
+    if (!unchecked_.empty()) check_corridors();
+    return a.headroom.era == era_;
+  }
+  void revoke(AccountEntry& a) {
+    a.headroom.era = 0;
+    needs_sweep(a);
+  }
+  // The bounds that cover buying or selling on a line, if any; the corridor is valid afterwards.
+  [[gnu::always_inline]] Bounds* bounds_for(AccountEntry& a, Listing& l, Line& line, bool is_buy) {
+    if (l.is_pair || (l.instrument.option.underlying_id && !is_buy)) return nullptr;
+    if (line.watched_in != era_) [[unlikely]] watch(of(a, line), l);
+    return a.headroom.in(l.currency_id);
+  }
+  // The most that an order adds to the exposure. A sale counts at the mark if that is higher.
+  [[gnu::always_inline]]
+  static i128 order_bound(const Listing& l, bool is_buy, int64_t qty, const Int256& value) {
+    constexpr int rounding = 16;  // an eighth of it covers the rounding of fees
+    int64_t sold = std::max<int64_t>(qty, 0) * !is_buy;
+    return std::max(saturated(value), saturated(product(i128{sold} * l.corridor.high, l.scale64))) + rounding;
+  }
+
+  // The cash, positions or limits of an account change.
+  [[gnu::always_inline]] void needs_sweep(AccountEntry& a) {
+    if (a.is_swept) [[unlikely]] sweep_again(a);
+  }
+  [[gnu::noinline]] void sweep_again(AccountEntry& a) {
+    a.is_swept = false;
+    unswept_.insert(a.row.account_id);
+  }
+  // The accounts that a sweep must look at. It marks each as swept or hands it to `sweep_again`.
+  std::set<uint32_t> take_unswept(const std::set<uint32_t>& margin_accounts) {
+    check_corridors();
+    if (std::exchange(swept_in_, era_) != era_) unswept_ = margin_accounts;
+    return std::exchange(unswept_, {});
+  }
 
   // Brings the totals of an account up to date; `renew` is given each stake that is stale.
   template <class Renew>
   void refresh(AccountEntry& a, Renew&& renew) {
+    check_corridors();
     for (Listing* l : in_doubt_) look_at_mark(*l);
     in_doubt_.clear();
     if (a.valued_in != era_) begin_anew(a);
     for (size_t i = 0, count = a.stale.size(); i < count; ++i) {
       if (i + 4 < count) prefetch_whole(a.stale[i + 4]);
       if (i + 2 < count) prefetch_whole(a.stale[i + 2]->line);
-      a.stale[i]->is_stale = false;
+      a.stale[i]->line->is_stale = false;
       renew(*a.stale[i]);
     }
     a.stale.clear();
@@ -60,14 +123,48 @@ class Stakes {
   int64_t mark_for(Stake& stake, Listing& l) {
     if (l.marked_in != era_) [[unlikely]] keep_mark(l, l.quoted_mark());
     if (!std::exchange(stake.is_marked, true)) l.marked.push_back(&stake);
+    if (stake.line->watched_in != era_) [[unlikely]] watch(stake, l);
     return l.kept_mark;
   }
 
   static constexpr uint32_t kFeeUnknown = ~0u;
 
  private:
+  [[gnu::noinline]] void add_order(AccountEntry& a, Listing& l, Line& line, bool is_buy, int64_t qty,
+                                   const Int256& value) {
+    Bounds* b = bounds_for(a, l, line, is_buy);
+    if (!b || (b->ordered += order_bound(l, is_buy, qty, value)) >= kBoundMax) revoke(a);
+  }
+  [[gnu::noinline]] void watch(Stake& stake, Listing& l) {
+    if (std::exchange(l.corridor_in, era_) != era_) {
+      l.watchers.clear();
+      l.corridor = Corridor::around(l.quoted_mark());
+      unchecked_.push_back(&l);
+    }
+    stake.line->watched_in = era_;
+    l.watchers.push_back(&stake);
+  }
+  [[gnu::noinline]] void check_corridors() {
+    for (Listing* l : unchecked_) {
+      l->is_corridor_kept = true;
+      // Quotes move the mark no further than up to the bid or down to the ask.
+      const Bbo& best = l->book.shown();
+      const Corridor& c = l->corridor;
+      if (c.holds(l->mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low)) continue;
+      int64_t mark = l->quoted_mark();
+      if (c.holds(mark)) continue;
+      l->corridor = Corridor::around(mark);
+      for (Stake* stake : l->watchers) {
+        stake->line->watched_in = 0;
+        outdate(*stake);  // so that it watches again, even if the mark comes back
+        revoke(*stake->owner);
+      }
+      l->watchers.clear();
+    }
+    unchecked_.clear();
+  }
   static void outdate(Stake& stake) {
-    if (!std::exchange(stake.is_stale, true)) stake.owner->stale.push_back(&stake);
+    if (!std::exchange(stake.line->is_stale, true)) stake.owner->stale.push_back(&stake);
   }
   [[gnu::noinline]] void outdate(AccountEntry& a, Line& line) { outdate(of(a, line)); }
   [[gnu::noinline]] void add(AccountEntry& a, Line& line) {
@@ -110,8 +207,9 @@ class Stakes {
   }
 
   Pool<Stake> pool_;
-  Notes<Listing*> in_doubt_;
-  uint64_t era_ = 1;
+  Notes<Listing*> in_doubt_, unchecked_;
+  std::set<uint32_t> unswept_;
+  uint64_t era_ = 1, swept_in_ = 0;
 };
 
 }  // namespace lockstep
