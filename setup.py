@@ -25,6 +25,7 @@ SHARED = Path("exchange/include")
 ENGINE = Path("exchange/engine/native/src")
 SCAN = Path("exchange/model/native/src")
 CODEC = Path("exchange/gateway/native/src")
+SIM = Path("exchange/sim/native/src")
 OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
 FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wall", "-Wextra"]
 BY_MOVES = "unrolled_loop:1024:noalign,libcall:-1:noalign"
@@ -98,5 +99,6 @@ setup(
         extension("exchange.engine.native._core", ENGINE, SHARED),
         extension("exchange.model.native._scan", SCAN, SHARED),
         extension("exchange.gateway.native._codec", CODEC, SHARED),
+        extension("exchange.sim.native._calls", SIM, SCAN, SHARED),
     ],
 )

@@ -256,6 +256,9 @@ class Engine(Protocol):
     def depth(self, instrument_id: int, levels: int) -> DepthView | None:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""
 
+    def queue(self, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
+        """Order id and displayed quantity of each order at a price, in priority order."""
+
     def positions(self, account_id: int) -> list[PositionView]:
         """Positions other than zero of one account (0 = of all), by account and instrument."""
 

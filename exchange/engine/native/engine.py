@@ -5,6 +5,7 @@ Importing it raises ImportError if the extension is not built.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
@@ -85,6 +86,7 @@ class NativeEngine:
 
     def __init__(self, fork_from_orders: int = FORK_FROM_ORDERS) -> None:
         self._core = _core.Core()
+        self.apply_directly = self._core.apply  # for native callers: no Python frame
         self._fork_from_orders = fork_from_orders
 
     @property
@@ -288,6 +290,11 @@ class NativeEngine:
         for row in self._rows(v.LEVEL_VIEW, "depth", instrument_id, levels):
             sides[row.side - 1].append(LevelView(row.price, row.qty, row.order_count))
         return DepthView(*sides)
+
+    def queue(self, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
+        """Order id and displayed quantity of each order at a price, in priority order."""
+        rows = self._core.query("queue", instrument_id, side, 0, price)
+        return list(struct.iter_unpack("<2xQQ", rows))
 
     def positions(self, account_id: int) -> list[PositionView]:
         """Positions other than zero of one account (0 = of all), by account and instrument."""

@@ -382,6 +382,10 @@ class ReferenceEngine:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""
         return queries.depth(self._state, instrument_id, levels)
 
+    def queue(self, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
+        """Order id and displayed quantity of each order at a price, in priority order."""
+        return queries.queue(self._state, instrument_id, side, price)
+
     def positions(self, account_id: int) -> list[PositionView]:
         """Positions other than zero of one account (0 = of all), by account and instrument."""
         return queries.positions(self._state, account_id)

@@ -92,6 +92,13 @@ def depth(state: State, instrument_id: int, levels: int) -> DepthView | None:
     return DepthView(listing.book.bids.views(levels), listing.book.asks.views(levels))
 
 
+def queue(state: State, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
+    """Order id and displayed quantity of each order at a price."""
+    listing = state.listings.get(instrument_id)
+    level = listing.book.side(side).levels.get(price) if listing else None
+    return [(order.order_id, order.meets_qty()) for order in level.queue.values()] if level else []
+
+
 def auction(state: State, instrument_id: int) -> AuctionView | None:
     """How an instrument's call stands."""
     listing = state.listings.get(instrument_id)

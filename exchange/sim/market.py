@@ -1,0 +1,347 @@
+"""The library's entry point."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Self
+
+from msgspec import structs
+
+from exchange.engine.build import AUTO, build_engine
+from exchange.engine.port import ENGINE_NAMES, Engine, InstrumentView, OrderView
+from exchange.model import command as c
+from exchange.model.enums import Phase, Side
+from exchange.model.instrument import Instrument
+from exchange.model.risk import CashDirection, FeeSchedule
+from exchange.model.risk_command import AdjustCash, SetAccountLimits, SetFeeSchedule
+from exchange.model.terms import NO_TERMS, NOTHING_CHANGED
+from exchange.scenario.venue import START_NS
+from exchange.sim import arguments as a
+from exchange.sim import commands
+from exchange.sim.directory import units_of
+from exchange.sim.log import OPERATOR, Log
+from exchange.sim.results import CASH, Book, Level, Order, Quantity, QueuedOrder, Result, order_of
+
+if TYPE_CHECKING:
+    from exchange.sim.bulk import BulkResult
+
+
+class Market:
+    """A whole exchange in this process. Deterministic; use it from one thread at a time.
+
+    A malformed argument raises ValueError. An order that the rules reject has a `Result.reason`.
+
+    Args:
+        engine: "native", "reference", or "auto" for the fastest one installed.
+        start_ns: the clock's first reading, in nanoseconds since 1970.
+        record: keep all events until `drain` is called.
+    """
+
+    def __init__(
+        self, engine: str = AUTO, *, start_ns: int = START_NS, record: bool = False
+    ) -> None:
+        a.check_names("engine", [engine], (AUTO, *ENGINE_NAMES))
+        self._log = Log(build_engine(engine), record=record)
+        self.advance_to(a.unsigned("start_ns", start_ns))
+
+    # Orders
+
+    def submit(  # noqa: PLR0917 - an order reads best in its usual word order
+        self,
+        member: str,
+        symbol: str,
+        side: str | int,
+        qty: a.Number | None,
+        price: a.Number | None = None,
+        tif: str | int = "day",
+        flags: str | int | None = None,
+        cl_ord_id: str | None = None,
+        **terms: Any,
+    ) -> Result:
+        """Enter an order; without a price it is a market order.
+
+        `terms` are account, order_type, stop_price, trail, trail_bp, peg, peg_offset, peg_limit,
+        display_qty, min_qty, cash_qty, expire_ns, stp, stp_group, oco and parent.
+        """
+        log = self._log
+        if not terms:
+            result = log.submit(member, symbol, side, qty, price, tif, flags, cl_ord_id)
+            if result is not None:
+                return result
+        account, basics = terms.pop("account", ""), (side, qty, price, tif, flags, cl_ord_id)
+        order, extra = commands.new_order(log.directory.listing(symbol), basics, terms)
+        member_id, account_id = log.ids_of(member, account)
+        order = structs.replace(order, member_id=member_id, account_id=account_id)
+        return self.apply(order if extra == NO_TERMS else c.NewOrderWithTerms(order, extra))
+
+    def cancel(self, member: str, order: int | str) -> Result:
+        """Cancel an order, given by order id or client order id."""
+        result = self._log.cancel(member, order)
+        if result is not None:
+            return result
+        member_id, order_id, name, _ = self._target(member, order)
+        return self.apply(c.CancelOrder(member_id, order_id, "", name))
+
+    def replace(
+        self,
+        member: str,
+        order: int | str,
+        qty: a.Number | None = None,
+        price: a.Number | None = None,
+        **terms: Any,
+    ) -> Result:
+        """Change an order's total quantity, price or terms. It keeps its order id."""
+        result = None if terms else self._log.replace(member, order, qty, price)
+        if result is not None:
+            return result
+        cl_ord_id = a.client_id("cl_ord_id", terms.pop("cl_ord_id", None) or "")
+        member_id, order_id, name, view = self._target(member, order)
+        listing = self._log.directory.by_id.get(view.order.instrument_id if view else 0)
+        if listing is None:  # no such order, which the engine will report
+            return self.apply(c.ReplaceOrder(member_id, order_id, 0, 0, cl_ord_id, name))
+        units = listing.units
+        new = (0 if qty is None else units.qty(qty), 0 if price is None else units.price(price))
+        plain = c.ReplaceOrder(member_id, order_id, *new, cl_ord_id, name)
+        extra = commands.changed_terms(
+            units, terms if view else {}, view.terms if view else NO_TERMS
+        )
+        return self.apply(
+            plain if extra == NOTHING_CHANGED else c.ReplaceOrderWithTerms(plain, extra)
+        )
+
+    def cancel_all(self, member: str, symbol: str | None = None) -> Result:
+        """Cancel a member's open orders, in one instrument or all."""
+        instrument_id = self._instrument_id(symbol)
+        return self.apply(c.MassCancel(self.member_id(member), 0, instrument_id, 0, ""))
+
+    def submit_many(self, table: Any = None, /, **columns: Any) -> BulkResult:
+        """Apply rows of orders, cancels and replaces from NumPy, Arrow, pandas or lists."""
+        try:
+            from exchange.sim.bulk import submit_many  # noqa: PLC0415 - NumPy is optional
+        except ModuleNotFoundError as error:
+            error.add_note("submit_many needs: pip install 'lockstep-exchange[sim]'")
+            raise
+        return submit_many(self._log, table, columns)
+
+    def apply(self, *model_commands: c.Command) -> Result:
+        """Apply any `exchange.model` commands, in integer units. Empty ids are filled in."""
+        return self._log.read((self._log.append(model_commands),))
+
+    # Administration
+
+    def add_instrument(
+        self,
+        symbol: str,
+        tick: a.Number = "0.01",
+        lot: a.Number = 1,
+        *,
+        phase: str | int = "continuous",
+        **fields: Any,
+    ) -> Instrument:
+        """List an instrument and open it. `fields` are those of `Instrument`, and `min_price`."""
+        wanted = a.word("phase", Phase, phase)
+        units = units_of(*commands.scales(tick, lot, fields))
+        made = commands.instrument(symbol, tick, lot, units, fields)
+        if made.symbol in self._log.directory.by_symbol:
+            raise ValueError(f"symbol: {symbol!r} is already listed")
+        self._log.administer(c.CreateInstrument(made, "", OPERATOR))
+        self.set_phase(symbol, wanted)
+        return self.instrument(symbol)
+
+    def set_phase(self, symbol: str, phase: str | int) -> Result:
+        """Move an instrument to a trading phase. Leaving an auction uncrosses it."""
+        wanted, view = a.word("phase", Phase, phase), self._view(symbol)
+        instrument_id = view.instrument.instrument_id
+        if wanted == view.phase:
+            return self.apply()
+        command: c.Command = c.SetPhase(instrument_id, wanted, "", OPERATOR)
+        if wanted == Phase.HALTED:
+            command = c.Halt(instrument_id, 0, 0, "", OPERATOR, OPERATOR)
+        elif (view.phase, wanted) == (Phase.HALTED, Phase.CONTINUOUS):
+            command = c.Resume(instrument_id, 0, 1, "", OPERATOR, OPERATOR)
+        try:
+            return self._log.administer(command)
+        except ValueError as error:
+            now = self.phase(symbol)
+            raise ValueError(f"phase: {symbol} cannot go from {now} to {phase} ({error})") from None
+
+    def end_day(self) -> Result:
+        """Close every instrument, expire day orders, settle futures and begin the next day."""
+        return self._log.administer(c.CloseSession(0, "", OPERATOR))
+
+    def deposit(
+        self, member: str, amount: a.Number, asset: str = "USD", *, account: str = ""
+    ) -> None:
+        """Add cash or coins to an account; a negative amount withdraws."""
+        units = a.scaled("amount", amount, CASH.decimals, 127)
+        way = CashDirection.WITHDRAWAL if units < 0 else CashDirection.DEPOSIT
+        account_id = self.account_id(member, account)
+        self._log.administer(
+            AdjustCash(account_id, way, abs(units), "", OPERATOR, str(asset).upper(), OPERATOR)
+        )
+
+    def set_limits(self, member: str, *, account: str = "", **limits: Any) -> None:
+        """Replace an account's limits with these fields of `AccountLimits`."""
+        made = commands.account_limits(limits)
+        made = structs.replace(made, account_id=self.account_id(member, account))
+        self._log.administer(SetAccountLimits(made, "", OPERATOR))
+
+    def set_fees(
+        self,
+        symbol: str | None = None,
+        *,
+        maker_ppm: int = 0,
+        taker_ppm: int = 0,
+        auction_ppm: int = 0,
+    ) -> None:
+        """Set fees in millionths of the traded value, for one instrument or as the default."""
+        given = {"maker_ppm": maker_ppm, "taker_ppm": taker_ppm, "auction_ppm": auction_ppm}
+        rates = {name: a.scaled(name, rate, 0) for name, rate in given.items()}
+        schedule = FeeSchedule(self._instrument_id(symbol), 0, **rates)
+        self._log.administer(SetFeeSchedule(schedule, "", OPERATOR))
+
+    def member_id(self, member: str) -> int:
+        """The engine's id of a member, which is created if it is new."""
+        return self._log.ids_of(member)[0]
+
+    def account_id(self, member: str, account: str = "") -> int:
+        """The engine's id of an account, which is created if it is new."""
+        return self._log.ids_of(member, account)[1]
+
+    # Time and history
+
+    @property
+    def now_ns(self) -> int:
+        """The simulated time."""
+        return self._log.now_ns
+
+    def advance(self, duration: a.Duration) -> Result:
+        """Move the clock by nanoseconds, a timedelta or text such as "1.5s"."""
+        return self.advance_to(self.now_ns + a.nanoseconds(duration))
+
+    def advance_to(self, ts_ns: int) -> Result:
+        """Move the clock to a time. Each timer on the way fires at its own time."""
+        until_ns = a.unsigned("ts_ns", ts_ns)
+        if until_ns < self.now_ns:
+            raise ValueError(f"ts_ns: {ts_ns} is before the market's time, {self.now_ns}")
+        return self._log.read((*self._log.run_timers(until_ns), self._log.append(())))
+
+    def drain(self) -> Result:
+        """Everything that happened since the last drain."""
+        recorded = self._log.recorded
+        if recorded is None:
+            raise ValueError("record: drain needs Market(record=True)")
+        result = self._log.read(tuple(recorded))
+        recorded.clear()
+        return result
+
+    def snapshot(self) -> bytes:
+        """The whole state, including the clock."""
+        return self.engine.snapshot()
+
+    @classmethod
+    def restore(cls, snapshot: bytes, engine: str = AUTO, *, record: bool = False) -> Self:
+        """A market that continues from a snapshot made by either engine."""
+        market = cls(engine)
+        market.engine.restore(snapshot)
+        market._log = Log(market.engine, record=record)
+        return market
+
+    def fork(self) -> Self:
+        """An independent copy, without the events that wait for `drain`."""
+        return self.restore(
+            self.snapshot(), self.engine.name, record=self._log.recorded is not None
+        )
+
+    def __getstate__(self) -> tuple[bytes, bool]:
+        return self.snapshot(), self._log.recorded is not None
+
+    def __setstate__(self, state: tuple[bytes, bool]) -> None:
+        vars(self).update(vars(Market.restore(state[0], record=state[1])))
+
+    # Views
+
+    @property
+    def engine(self) -> Engine:
+        """The engine, for further queries in integer units. Change it only through the market."""
+        return self._log.engine
+
+    def instrument(self, symbol: str) -> Instrument:
+        """An instrument's terms, in integer units."""
+        return self._view(symbol).instrument
+
+    def phase(self, symbol: str) -> str:
+        """An instrument's trading phase."""
+        return Phase(self._view(symbol).phase).name.lower()
+
+    def last_price(self, symbol: str) -> Decimal | None:
+        """The price of the last lit trade."""
+        units = self._view(symbol).last_price
+        return self._log.directory.listing(symbol).units.scale.decimal(units) if units else None
+
+    def depth(self, symbol: str, levels: int = 0) -> Book[Level]:
+        """The level 2 book: the best `levels` prices of each side, or all."""
+        instrument_id, _, units = self._log.directory.listing(symbol)
+        prices, qtys = units.shown_price, units.shown_qty
+        sides = self.engine.depth(instrument_id, a.unsigned("levels", levels)) or ()
+        return Book(*([Level(prices[p], qtys[q], n) for p, q, n in side] for side in sides))
+
+    def queues(self, symbol: str, levels: int = 0) -> Book[QueuedOrder]:
+        """The level 3 book: the displayed orders at those prices, in priority order."""
+        instrument_id, _, units = self._log.directory.listing(symbol)
+        book: Book[QueuedOrder] = Book([], [])
+        for side, rows, shown in zip(Side, book, self.depth(symbol, levels), strict=True):
+            for price, _, _ in shown:
+                queue = self.engine.queue(instrument_id, side, units.price[price])
+                rows.extend(QueuedOrder(price, units.shown_qty[qty], no) for no, qty in queue)
+        return book
+
+    def order(self, order_id: int) -> Order | None:
+        """An open or recently finished order."""
+        view = self.engine.order(a.unsigned("order_id", order_id))
+        return order_of(self._log.directory, view.order) if view else None
+
+    def open_orders(self, member: str | None = None, symbol: str | None = None) -> list[Order]:
+        """Open orders by order id, including hidden orders and waiting stops."""
+        instrument_id, directory = self._instrument_id(symbol), self._log.directory
+        member_id = 0 if member is None else directory.find(member)[0]
+        if member is not None and not member_id:
+            return []
+        count = self.engine.open_order_count
+        views = self.engine.orders(member_id, instrument_id, 0, count, live=True)
+        return [order_of(directory, view.order) for view in views]
+
+    def position(self, member: str, symbol: str, *, account: str = "") -> Quantity:
+        """An account's signed position; for a spot pair, its balance of the base asset."""
+        instrument_id, _, units = self._log.directory.listing(symbol)
+        account_id = self._log.directory.find(member, account)[1]
+        held = self.engine.positions(account_id) if account_id else []
+        qty = sum(row.qty for row in held if row.instrument_id == instrument_id)
+        asset = "" if qty else self.instrument(symbol).base_asset
+        return self.cash(member, asset, account=account) if asset else units.shown_qty[qty]
+
+    def cash(self, member: str, asset: str = "USD", *, account: str = "") -> Decimal:
+        """An account's balance of a currency or coin."""
+        portfolio = self.engine.portfolio(self._log.directory.find(member, account)[1])
+        balances = portfolio.balances if portfolio else []
+        return CASH.decimal(sum(row.cash for row in balances if row.currency == asset.upper()))
+
+    def _instrument_id(self, symbol: str | None) -> int:
+        return 0 if symbol is None else self._log.directory.listing(symbol).instrument_id
+
+    def _view(self, symbol: str) -> InstrumentView:
+        view = self.engine.instrument(self._instrument_id(symbol))
+        if view is None:
+            raise ValueError(f"symbol: {symbol!r} is not listed")
+        return view
+
+    def _target(self, member: str, order: int | str) -> tuple[int, int, str, OrderView | None]:
+        """Member id, order id, the client order id where there is no order id, and the order."""
+        member_id = self._log.directory.find(member)[0]
+        if not isinstance(order, str):
+            order_id = a.unsigned("order", order)
+            return member_id, order_id, "", self.engine.order(order_id)
+        view = self.engine.order_by_cl_ord_id(member_id, a.client_id("order", order))
+        if view and view.order.order_id:
+            return member_id, view.order.order_id, "", view
+        return member_id, 0, order, None
