@@ -28,6 +28,7 @@ from operator import truediv
 from pathlib import Path
 
 from chaos.rig.cluster import Cluster
+from chaos.rig.process import SERVE
 from chaos.rig.site import loopback
 from exchange.client import AsyncClient
 from exchange.node.composition import SWITCH_INTERVAL_S
@@ -64,7 +65,7 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
             asyncio.run(_messages(node.endpoint, cluster.endpoints, count, messages, window))
             for window, count in ((FULL, turns), (FEW, -(-turns // 3)))
         )
-        primary = asyncio.run(_primary(cluster))
+        primary = asyncio.run(primary_of(cluster))
         of_one = _bytes(report, "alone", node.endpoint, 0, quick=quick)
         of_four = _bytes(report, "replicated", primary, 0, quick=quick)
         for process in cluster.processes.values():
@@ -88,13 +89,13 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
 
 
 @contextmanager
-def served_cluster(directory: Path) -> Iterator[Cluster]:
+def served_cluster(directory: Path, serve=SERVE) -> Iterator[Cluster]:
     """A cluster of processes that is whole, set up; killed at the end.
 
     Its clocks cannot be bent: a chaos run looks for a file at each stamp, which would count too.
     """
     site = loopback(directory, relayed=False)._replace(tables_of=lambda _: {})
-    with Cluster(directory, site=site) as cluster:
+    with Cluster(directory, site=site, serve=serve) as cluster:
         cluster.start()
         asyncio.run(_whole(cluster))
         asyncio.run(set_up(cluster.endpoints))
@@ -116,7 +117,7 @@ def _bytes(report: Report, name: str, endpoint: str, seed: int, *, quick: bool) 
     return medians[MESSAGE_COMMANDS]
 
 
-async def _primary(cluster: Cluster) -> str:
+async def primary_of(cluster: Cluster) -> str:
     try:
         return cluster.processes[(await cluster.wait_primary()).primary].endpoint
     finally:

@@ -28,13 +28,13 @@ def bench_venue(report: Report, directory: Path, *, quick: bool) -> None:
     load = load._replace(runs=1 if quick else RUNS, instruments=INSTRUMENTS)
     for name, readers in (("unread", 0), ("read", len(MEMBERS))):
         with served_node(directory / f"venue-{name}") as node:
-            asyncio.run(_set_up(node.endpoint))
+            asyncio.run(set_up_venue(node.endpoint))
             rates = [run.rate for run in run_load(node.endpoint, load._replace(readers=readers))]
         note = f"{INSTRUMENTS} instruments, margin accounts, {readers} members follow three streams"
         report.rate(f"venue.{name}.orders_per_s", rates, note=note)
 
 
-async def _set_up(endpoint: str) -> None:
+async def set_up_venue(endpoint: str) -> None:
     limits = pb.AccountLimits(
         account_type=pb.ACCOUNT_TYPE_MARGIN, credit_limit=MONEY, concentration_bp=5_000
     )

@@ -1,0 +1,1 @@
+"""Lockstep beside other matching engines and its own first release."""
