@@ -22,6 +22,7 @@ TABLE = {
     "service": Lazy(HERE + "operations.service", "service", "Running services: list, forget."),
     "approval": Lazy(HERE + "access.approval", "approval", "Requests that need a second person."),
     "kyc": Lazy(HERE + "access.kyc", "kyc", "Customer reviews, sanctions lists, AML alerts."),
+    "audit": Lazy(HERE + "compliance.audit", "audit", "The audit trail: search, prove, verify."),
     "apikey": Lazy(HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."),
     "user": Lazy(HERE + "access.user", "user", "Users and their roles."),
     "apply": Lazy(HERE + "market.venue", "apply", "Make the exchange match a venue file."),

@@ -33,6 +33,13 @@ RULES: dict[str, dict[P, str]] = {
     "AssetService": {
         P.FUNDS: "Transfer SetWithdrawalHold",
     },
+    "AuditService": {
+        P.PUBLIC: "GetAuditKeys",
+        P.SIGNED_IN: "GetAuditHead",
+        P.AUDIT_READ: "SearchAuditTrail GetTradeReceipt ListAuditSegments ReadAuditTrail",
+        P.COMPLIANCE: "SealAuditSegment",
+        P.CLUSTER_ADMIN: "RotateAuditKey",
+    },
     "ClusterService": {
         P.PUBLIC: "GetStatus",
         P.VENUE_READ: "GetDigest GetCapacity GetDrStatus",

@@ -1,0 +1,1 @@
+"""Surveillance, the audit trail and regulatory reports."""

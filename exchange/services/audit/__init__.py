@@ -1,0 +1,1 @@
+"""A searchable audit trail in a Merkle tree with signed heads."""

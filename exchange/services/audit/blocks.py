@@ -1,0 +1,148 @@
+"""Blocks, the unit in which records are stored, and the Merkle leaves made from them."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterator, Sequence
+from functools import cache, cached_property
+from hashlib import shake_128
+from struct import Struct
+from typing import Any
+
+import msgspec
+import zstandard
+
+from exchange.api.v1.runtime_service_pb2 import AccessEvent
+from exchange.feeds.directory import Directory
+from exchange.model.batch import EventBatch
+from exchange.model.codec import event_at, event_spans
+from exchange.model.event import EventKind, Trade
+from exchange.model.event_columns import columns, fields, rows
+from exchange.model.price_scale import PriceScale
+from exchange.model.records import EVENT_KIND, EVENTS
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.schedule.moments import show_moment
+from exchange.services.audit.heads import NotAuthentic
+from exchange.services.runtime.lookups import account_names
+
+TRADES = (Trade, TradeBusted, TradeCorrected)
+TRADE_KINDS = frozenset(EVENT_KIND[one] for one in TRADES)
+SALT_BYTES = 16
+BYTES_MAX = 256 << 20
+_EVENT = Struct("<cQQQ")  # b"E", seq, time, log index
+
+
+class Block(msgspec.Struct, array_like=True, dict=True):
+    """Consecutive records: the events of some batches, then some access events.
+
+    Attributes:
+        seed: gives each leaf a salt, so that nobody can guess a record from a hash in a proof.
+        labels: for each trade, its symbol, scales and parties, which a receipt needs.
+    """
+
+    seed: bytes
+    raw_batches: list[bytes]
+    labels: list[bytes]
+    raw_access: list[bytes]
+
+    @classmethod
+    def of(
+        cls, batches: list[EventBatch], access: list[AccessEvent], directory: Directory
+    ) -> Block:
+        """A new block."""
+
+        @cache
+        def label(instrument_id: int, *accounts: int) -> bytes:
+            listed = directory.instrument(instrument_id)
+            scales = *PriceScale.of(listed), listed.qty_decimals if listed else 0
+            parties = ("/".join(account_names(directory, one)) for one in accounts)
+            return msgspec.json.encode([directory.symbol(instrument_id), *scales, *parties])
+
+        trades = rows(batches, TRADES, "instrument_id", "buy.account_id", "sell.account_id")
+        block = cls(
+            secrets.token_bytes(32),
+            [batch.raw for batch in batches],
+            [label(*trade) for trade in trades],
+            [event.SerializeToString() for event in access],
+        )
+        block.batches, block.access = batches, access
+        return block
+
+    @classmethod
+    def unpack(cls, data: bytes) -> Block:
+        """The reverse of `pack`."""
+        try:
+            if not 0 <= zstandard.frame_content_size(data) <= BYTES_MAX:
+                raise NotAuthentic(f"a block is larger than {BYTES_MAX} bytes")
+            return msgspec.msgpack.decode(zstandard.decompress(data), type=cls)
+        except (zstandard.ZstdError, msgspec.DecodeError) as error:
+            raise NotAuthentic(f"a block is damaged: {error}") from error
+
+    def pack(self) -> bytes:
+        """The stored form."""
+        return zstandard.compress(msgspec.msgpack.encode(self), 1)
+
+    @cached_property
+    def batches(self) -> list[EventBatch]:
+        """The engine's events."""
+        return list(map(EventBatch, self.raw_batches))
+
+    @cached_property
+    def access(self) -> list[AccessEvent]:
+        """Logins, refusals, clock readings and the origins of commands."""
+        return list(map(AccessEvent.FromString, self.raw_access))
+
+    def leaves(self) -> list[bytes]:
+        """One salted leaf for each record."""
+        records, labels, pack = [], iter(self.labels), _EVENT.pack
+        try:
+            for batch in self.batches:
+                raw, (_, count, log_index, ts_ns, first_seq) = batch.raw, batch.head
+                seqs = range(first_seq, first_seq + count)
+                for seq, (kind, start, end) in zip(seqs, event_spans(raw), strict=True):
+                    record = pack(b"E", seq, ts_ns, log_index) + raw[start:end]
+                    records.append(record + next(labels, b"") if kind in TRADE_KINDS else record)
+        except ValueError as error:
+            raise NotAuthentic(f"a block is damaged: {error}") from error
+        records += [b"A" + event for event in self.raw_access]
+        salts = shake_128(self.seed).digest(SALT_BYTES * len(records))
+        starts = range(0, len(salts), SALT_BYTES)
+        return [salts[at : at + SALT_BYTES] + one for at, one in zip(starts, records, strict=True)]
+
+
+def trade_in(leaf: bytes) -> dict[str, str]:
+    """What an authentic leaf says about a trade, bust or correction."""
+    record = leaf[SALT_BYTES + _EVENT.size :]
+    if leaf[SALT_BYTES] != ord("E") or not isinstance(trade := event_at(record, 0), TRADES):
+        raise NotAuthentic("the record is not about a trade")
+    _, seq, ts_ns, _ = _EVENT.unpack_from(leaf, SALT_BYTES)
+    label = record[int.from_bytes(record[:2], "little") :]
+    symbol, decimals, offset, qty_decimals, buyer, seller = msgspec.json.decode(label)
+    return {
+        "kind": EventKind(EVENT_KIND[type(trade)]).name.lower(),
+        "trade_id": str(trade.trade_id),
+        "seq": str(seq),
+        "time": show_moment(ts_ns),
+        "symbol": symbol,
+        "price": PriceScale(decimals, offset).text(trade.price),
+        "qty": PriceScale(qty_decimals).text(trade.qty),
+        "buyer": buyer,
+        "seller": seller,
+    }
+
+
+def mentions(batches: Sequence[EventBatch], field: str) -> Iterator[tuple[Any, Any]]:
+    """Columns of seq and value for each place, nested or not, where events have such a field."""
+    for name, classes in _places(field).items():
+        found = columns(batches, classes, "seq", name)
+        yield found["seq"], found[name]
+
+
+@cache
+def _places(field: str) -> dict[str, tuple[type, ...]]:
+    places: dict[str, tuple[type, ...]] = {}
+    for event, kind in EVENT_KIND.items():
+        for name, _ in fields(EVENTS[kind]):
+            if name.rpartition(".")[2] == field:
+                places[name] = (*places.get(name, ()), event)
+    return places

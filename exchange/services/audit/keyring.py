@@ -1,0 +1,86 @@
+"""The private keys that sign tree heads."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from pathlib import Path
+
+import msgspec
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA65PrivateKey
+from msgspec.structs import replace
+
+from exchange.errors import OperatorFault
+from exchange.schedule.moments import show_moment
+from exchange.services.audit.durable import new_file
+from exchange.services.audit.heads import Head, PublicKey, Signatures
+from exchange.services.audit.merkle import Frontier
+from exchange.services.audit.token import Token
+
+
+class _KeyFile(msgspec.Struct):
+    public: list[PublicKey] = []
+    ml_dsa_seed: bytes = b""
+    ed25519_seed: bytes = b""
+    token_label: str = ""
+    request_id: str = ""
+
+
+class Keyring:
+    """All public keys and the newest private ones, in one file. `rotate` makes the first."""
+
+    def __init__(self, path: Path, pkcs11: str = "") -> None:
+        self.path, self._pkcs11 = path, pkcs11
+        try:
+            self._keys = msgspec.json.decode(path.read_bytes(), type=_KeyFile)
+        except FileNotFoundError:
+            self._keys = _KeyFile()
+        except msgspec.DecodeError as error:
+            raise OperatorFault(f"{path} is damaged; restore it from a backup") from error
+
+    @property
+    def public(self) -> list[PublicKey]:
+        """The chain, oldest first."""
+        return self._keys.public
+
+    @property
+    def needs_rotation(self) -> bool:
+        """Whether there is no key yet, or none in the configured token."""
+        return not self.public or bool(self._pkcs11 and not self._keys.token_label)
+
+    def rotate(self, size: int, request_id: str = "") -> None:
+        """Sign with new keys from this tree size on, and forget the old private keys."""
+        if request_id and request_id == self._keys.request_id:
+            return
+        new = _KeyFile(ml_dsa_seed=secrets.token_bytes(32), request_id=request_id)
+        if self._pkcs11:
+            new.token_label, ed25519 = Token(self._pkcs11).generate()
+        else:
+            private = Ed25519PrivateKey.generate()
+            new.ed25519_seed = private.private_bytes_raw()
+            ed25519 = private.public_key().public_bytes_raw()
+        ml_dsa = MLDSA65PrivateKey.from_seed_bytes(new.ml_dsa_seed).public_key()
+        key = PublicKey(ed25519, ml_dsa.public_bytes_raw(), size)
+        if self.public:
+            key = replace(key, endorsement=self._sign(key.message))
+        new.public = [*self.public, key]
+        self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with new_file(self.path) as file:
+            file.write(msgspec.json.encode(new))
+        self._keys = new
+
+    def head(self, tree: Frontier, segment: str = "", first: int = 0) -> Head:
+        """Sign the tree as it is now."""
+        now = show_moment(time.time_ns())
+        head = Head(tree.size, tree.root, now, self.public[-1].key_id, segment, first)
+        return replace(head, signatures=self._sign(head.message))
+
+    def _sign(self, message: bytes) -> Signatures:
+        keys = self._keys
+        if keys.token_label:
+            ed25519 = Token(self._pkcs11).sign(keys.token_label, message)
+        else:
+            ed25519 = Ed25519PrivateKey.from_private_bytes(keys.ed25519_seed).sign(message)
+        ml_dsa = MLDSA65PrivateKey.from_seed_bytes(keys.ml_dsa_seed).sign(message)
+        return Signatures(ed25519, ml_dsa)

@@ -1,0 +1,144 @@
+"""Receipts, checkpoints and segments: the documents that can be verified offline."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from collections.abc import Iterable, Iterator, Sequence
+from typing import IO, Annotated
+
+import msgspec
+
+from exchange.files.text import decode
+from exchange.services.audit import merkle
+from exchange.services.audit.blocks import Block, trade_in
+from exchange.services.audit.heads import Count, Head, NotAuthentic, PublicKey, Strict
+
+LINE_BYTES_MAX = 64 << 20
+_SEGMENT_START = b'{"type":"segment"'
+
+
+class Inclusion(Strict, frozen=True):
+    """A leaf in readable and in hashed form, with its path to the root."""
+
+    trade: dict[str, str]
+    index: Count
+    leaf: bytes
+    path: list[bytes]
+
+
+class Receipt(Strict, frozen=True, tag="receipt"):
+    """Proves one trade, and its corrections and bust so far."""
+
+    records: Annotated[list[Inclusion], msgspec.Meta(min_length=1)]
+    head: Head
+    keys: list[PublicKey]
+
+
+class Checkpoint(Strict, frozen=True, tag="head"):
+    """A head, with a consistency proof from the tree of `since_size` leaves."""
+
+    head: Head
+    keys: list[PublicKey]
+    since_size: Count
+    path: list[bytes]
+
+    def verify_extends(self, old: Head) -> None:
+        """Raise NotAuthentic unless all records under an older head are unchanged."""
+        new = self.head
+        if self.since_size != old.size:
+            raise NotAuthentic(f"its proof starts at {self.since_size} records, not {old.size}")
+        if old.size and not merkle.is_consistent(old.size, old.root, new.size, new.root, self.path):
+            raise _rewritten(old)
+
+
+class Segment(Strict, frozen=True, tag="segment"):
+    """The first line of a segment file. `peaks` stand for all earlier records."""
+
+    head: Head
+    keys: list[PublicKey]
+    peaks: list[bytes]
+
+    def lines(self, blocks: Iterable[bytes]) -> Iterator[bytes]:
+        """The file: this header, then a packed block on each line."""
+        yield msgspec.json.encode(self) + b"\n"
+        yield from (b64encode(block) + b"\n" for block in blocks)
+
+    def verify_extends(self, old: Head) -> None:
+        """Raise NotAuthentic unless this segment starts exactly at an older head."""
+        if old.size != self.head.first:
+            raise NotAuthentic(f"it starts at record {self.head.first}, not at {old.size}")
+        if merkle.Frontier(old.size, self.peaks).root != old.root:
+            raise _rewritten(old)
+
+
+Document = Receipt | Checkpoint | Segment
+
+
+def to_json(document: msgspec.Struct) -> str:
+    """A document as indented text."""
+    return msgspec.json.format(msgspec.json.encode(document)).decode()
+
+
+def verify(file: IO[bytes], trusted: Sequence[PublicKey]) -> Document:
+    """Read any document and check all of it. Raises NotAuthentic."""
+    document = _signed_document(file, trusted)
+    if isinstance(document, Receipt):
+        _verify_receipt(document)
+    elif isinstance(document, Segment):
+        _verify_segment(document, file)
+    return document
+
+
+def verify_trail(file: IO[bytes], trusted: Sequence[PublicKey], old: Head | None) -> Head:
+    """Check a whole trail, which must pass through an older head if one is given."""
+    document = _signed_document(file, trusted)
+    if not isinstance(document, Segment) or document.head.first:
+        raise NotAuthentic("it does not start at the first record")
+    _verify_segment(document, file, old)
+    return document.head
+
+
+def _signed_document(file: IO[bytes], trusted: Sequence[PublicKey]) -> Document:
+    text = file.readline(LINE_BYTES_MAX)
+    if not text.startswith(_SEGMENT_START):
+        text += file.read(LINE_BYTES_MAX)
+    try:
+        document: Document = msgspec.json.decode(decode(text), type=Document)
+    except (msgspec.DecodeError, ValueError, RecursionError) as error:
+        raise NotAuthentic(f"it is not a receipt, head or segment: {error}") from error
+    document.head.verify(trusted, document.keys)
+    return document
+
+
+def _verify_receipt(receipt: Receipt) -> None:
+    size, root = receipt.head.size, receipt.head.root
+    for one in receipt.records:
+        if not merkle.is_included(merkle.leaf_hash(one.leaf), one.index, size, one.path, root):
+            raise NotAuthentic(f"record {one.index} is not in the signed tree")
+        if one.trade != trade_in(one.leaf):
+            raise NotAuthentic(f"the trade shown differs from signed record {one.index}")
+
+
+def _verify_segment(segment: Segment, file: IO[bytes], old: Head | None = None) -> None:
+    head, lines = segment.head, iter(lambda: file.readline(LINE_BYTES_MAX), b"")
+    if len(segment.peaks) != head.first.bit_count() or not merkle.are_hashes(segment.peaks):
+        raise NotAuthentic("its peaks do not fit its first record")
+    tree = merkle.Frontier(head.first, segment.peaks)
+    for line in filter(None, map(bytes.strip, lines)):
+        try:
+            packed = b64decode(line, validate=True)
+        except ValueError as error:
+            raise NotAuthentic(f"the block at record {tree.size} is damaged") from error
+        tree.extend(list(map(merkle.leaf_hash, Block.unpack(packed).leaves())))
+        if old and (old.size, old.root) == (tree.size, tree.root):  # heads end on a block
+            old = None
+    if tree.size != head.size:
+        raise NotAuthentic(f"it ends at record {tree.size}, but {head.size} were signed")
+    if tree.root != head.root:
+        raise NotAuthentic("records were altered or reordered: they do not give the signed root")
+    if old and old.size:
+        raise _rewritten(old)
+
+
+def _rewritten(old: Head) -> NotAuthentic:
+    return NotAuthentic(f"history was rewritten: the first {old.size} records have changed")

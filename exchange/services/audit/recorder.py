@@ -1,0 +1,189 @@
+"""Follows the event stream and all access logs into the trail, and writes sealed segments."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.api.v1.runtime_service_pb2 import AccessEvent
+from exchange.client import ClientError
+from exchange.errors import OperatorFault
+from exchange.model.batch import EventBatch
+from exchange.services.audit import merkle, proofs
+from exchange.services.audit.blocks import Block
+from exchange.services.audit.durable import new_file
+from exchange.services.audit.heads import Head, NotAuthentic
+from exchange.services.audit.schema import SEGMENTS
+from exchange.services.audit.trail import TrailReader, TrailWriter
+from exchange.services.marketdata.starting import DIVERGED, PRUNED
+from exchange.services.runtime import Context, Position
+from exchange.services.runtime.store import Store
+
+BLOCK_RECORDS = 16_384
+LINGER_MS = 100
+FLUSH_S = 1.0
+FRESH_S = 3.0
+ORIGIN_DELAY_S = 0.15
+SEAL_CHECK_S = 60.0
+
+
+def today() -> str:
+    """The UTC date."""
+    return datetime.now(UTC).date().isoformat()
+
+
+class Recorder:
+    """The writing half of the service."""
+
+    def __init__(self, ctx: Context[Any], store: Store, writer: TrailWriter, folder: Path) -> None:
+        self._ctx, self.store, self.writer, self._folder = ctx, store, writer, folder
+        self._batches: list[EventBatch] = []
+        self._access: list[AccessEvent] = []
+        self._position, self._waiting = store.position, 0
+        self._flushing, self._sealing, self._dirty = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
+        self._writing, self._is_broken = asyncio.Lock(), False
+
+    async def run(self) -> None:
+        """Record until cancelled."""
+        ctx = self._ctx
+        ctx.stored(self._position)
+        for work in (self._follow_access, self._keep_flushing, self._keep_sealing):
+            ctx.spawn(work())
+        try:
+            while True:
+                await self._follow_events()
+        except asyncio.CancelledError:
+            if not self._is_broken:
+                await self.flush()  # a node that stops too cannot send its access log again
+            raise
+
+    async def catch_up(self) -> None:
+        """Store what has happened so far. What is stored stays readable during an outage."""
+        if self._ctx.connected:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(FRESH_S):
+                    seq = (await self._ctx.client.status()).last_seq
+                    while True:
+                        await asyncio.sleep(ORIGIN_DELAY_S)
+                        if self._position.seq >= seq:
+                            break
+        await self.flush()
+
+    async def flush(self) -> None:
+        """Store the waiting records."""
+        async with self._flushing:
+            if self._waiting or today() > self.writer.tip.day:
+                block = Block.of(self._batches, self._access, self._ctx.directory)
+                self._batches, self._access, self._waiting = [], [], 0
+                append = partial(self.writer.append, block=block, day=today())
+                await self.write(append, self._position)
+
+    async def write(
+        self, change: Callable[[sa.Connection], None], position: Position | None = None
+    ) -> None:
+        """Commit a change even if the caller leaves. A failure restarts the service."""
+
+        async def commit() -> None:
+            async with self._writing:
+                if self._is_broken:
+                    raise OperatorFault("an earlier write to the audit trail failed")
+                self._is_broken = True  # the writer is ahead of the database until it commits
+                await self.store.write(change, position=position)
+                self._is_broken = False
+
+        await asyncio.shield(self._ctx.spawn(commit()))
+
+    def segment_lines(self, head: Head) -> Iterator[bytes]:
+        """The records under a head, as a segment file. Blocks."""
+        trail = TrailReader(self.store.engine)
+        peaks = merkle.peaks(trail.subtree, 0, head.first)
+        segment = proofs.Segment(head, self.writer.keyring.public, peaks)
+        yield from segment.lines(trail.checked_blocks(head))
+
+    async def write_segments(self) -> None:
+        """Write the file of each sealed segment, once."""
+        async with self._sealing:
+            for row in await self.store.rows(SEGMENTS.select().filter_by(is_written=False)):
+                head = msgspec.json.decode(row.head, type=Head)
+                await asyncio.to_thread(self._write_segment, head)
+                done = SEGMENTS.update().filter_by(first=head.first).values(is_written=True)
+                await self.store.execute(done)
+
+    def _write_segment(self, head: Head) -> None:
+        path, keys = self._folder / head.segment, self.writer.keyring.public
+        head.verify(keys)
+        if path.exists():
+            with path.open("rb") as file:
+                if proofs.verify(file, keys).head != head:
+                    raise NotAuthentic(f"{path} exists with other records; move it away")
+            return
+        self._folder.mkdir(parents=True, exist_ok=True)
+        with new_file(path, 0o400) as new:
+            new.writelines(self.segment_lines(head))
+            new.seek(0)
+            proofs.verify(new, keys)
+
+    async def _follow_events(self) -> None:
+        try:
+            async for page in self._ctx.events(self._position, linger_ms=LINGER_MS):
+                if page.batches:
+                    count, self._position = page.position.seq - self._position.seq, page.position
+                    self._batches += page.batches
+                    await self._added(count)
+        except ClientError as error:
+            if error.reason == DIVERGED:
+                raise OperatorFault(
+                    "the audit trail does not match this market's log, which was replaced or "
+                    f"restored; keep {self._ctx.data_dir} elsewhere as evidence to start a new one"
+                ) from error
+            if error.reason != PRUNED:
+                raise
+            _, position = await self._ctx.snapshot()
+            self._gap(f"events {self._position.seq + 1} to {position.seq} were pruned")
+            self._position = position
+            await self._added(1)
+
+    async def _follow_access(self) -> None:
+        cursors = dict(self.writer.tip.cursors)
+        async for events in self._ctx.access_events(cursors):
+            log_id = events[0].log_id
+            if lost := events[0].number - cursors.get(log_id, 0) - 1:
+                self._gap(f"{lost} access events overflowed the buffer of node run {log_id}")
+            cursors[log_id] = events[-1].number
+            self._access += events
+            await self._added(len(events))
+
+    def _gap(self, text: str) -> None:
+        self._ctx.alarm("gap", text)
+        self._access.append(AccessEvent(ts_ns=time.time_ns(), kind="gap", detail=text))
+
+    async def _added(self, count: int) -> None:
+        self._waiting += count
+        self._dirty.set()
+        if self._waiting >= BLOCK_RECORDS:
+            await self.flush()
+
+    async def _keep_flushing(self) -> None:
+        while await self._dirty.wait():
+            await asyncio.sleep(FLUSH_S)
+            self._dirty.clear()
+            await self.flush()
+
+    async def _keep_sealing(self) -> None:
+        while True:
+            await self.flush()
+            try:
+                await self.write_segments()
+                self._ctx.alarm("segment", "")
+            except (OSError, NotAuthentic) as error:
+                self._ctx.alarm("segment", f"cannot write a sealed segment: {error}")
+            await asyncio.sleep(SEAL_CHECK_S)

@@ -1,0 +1,119 @@
+"""Events as audit records, with names and displayed units."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import IntEnum
+from typing import Any
+
+import msgspec
+
+from exchange.api.v1.audit_service_pb2 import AuditRecord
+from exchange.api.v1.runtime_service_pb2 import AccessEvent
+from exchange.feeds.directory import Directory
+from exchange.files.safe_text import key_values
+from exchange.model import enums
+from exchange.model.command import CommandKind
+from exchange.model.event import Event, EventKind, KillSwitchChanged
+from exchange.model.price_scale import PriceScale
+from exchange.model.records import EVENT_KIND
+from exchange.model.reject import RejectReason
+from exchange.model.units import CASH_DECIMALS
+from exchange.services.runtime import lookups
+
+_ORIGIN = ("principal", "role", "credential", "address", "gateway", "action")
+_CASH = frozenset({"amount", "balance", "equity", "requirement", "credit_limit"})
+_HIDDEN = frozenset({"value", "trades", "cum_notional"})  # a record's value may be a credential
+_SHOWN_IF_ZERO = frozenset({"engaged", "is_open", "restricted"})
+_ENUMS: dict[str, tuple[type[IntEnum], ...]] = {
+    "side": (enums.Side,),
+    "aggressor": (enums.Side,),
+    "ord_type": (enums.OrdType,),
+    "ord_status": (enums.OrdStatus,),
+    "time_in_force": (enums.TimeInForce,),
+    "stp": (enums.StpMode,),
+    "phase": (enums.Phase,),
+    "standing": (enums.Standing,),
+    "command_kind": (CommandKind,),
+    "reason": (enums.CancelReason, RejectReason),
+}
+WORDS = {
+    field: {one.value: one.name for enum in kinds for one in enum}
+    for field, kinds in _ENUMS.items()
+}
+"""By field, the names of its numbers. A rejected order may hold a number without a name."""
+
+
+def algo_id(cl_ord_id: str) -> str:
+    """The ID of a client order id of the form algo:ID:SUFFIX; otherwise ""."""
+    return cl_ord_id.split(":")[1] if cl_ord_id.lower().startswith("algo:") else ""
+
+
+def access_record(event: AccessEvent) -> AuditRecord:
+    """A login, refusal, clock reading or the like."""
+    copied = {name: getattr(event, name) for name in ("kind", "member", "detail", *_ORIGIN)}
+    return AuditRecord(time=lookups.timestamp(event.ts_ns), **copied)
+
+
+def event_records(
+    event: Event, origin: AccessEvent | None, directory: Directory
+) -> Iterator[AuditRecord]:
+    """One record, or one for each side of a trade."""
+    values = msgspec.structs.asdict(event)
+    if isinstance(event, KillSwitchChanged):
+        scope = values["scope"] = enums.KillScope(event.scope).name
+        values[f"{scope.lower()}_id"] = values.pop("target_id")
+    sides = [{"order": values.pop(side)} for side in ("buy", "sell") if side in values]
+    for side in sides or [{}]:
+        record = _record(_flat(values | side), directory)
+        record.kind = EventKind(EVENT_KIND[type(event)]).name.lower()
+        is_counterparty = origin and record.order_id and origin.member not in {"", record.member}
+        if origin and (record.principal or not is_counterparty):
+            for name in _ORIGIN:
+                setattr(record, name, getattr(origin, name))
+        yield record
+
+
+def _flat(values: dict[str, Any]) -> dict[str, Any]:
+    flat = {name: one for name, one in values.items() if not isinstance(one, msgspec.Struct)}
+    for value in values.values():
+        if isinstance(value, msgspec.Struct):
+            flat = flat | _flat(msgspec.structs.asdict(value)) | flat
+    return flat
+
+
+def _record(values: dict[str, Any], directory: Directory) -> AuditRecord:
+    instrument = values.pop("instrument_id", 0)
+    owner, account = lookups.account_names(directory, values.pop("account_id", 0))
+    member = lookups.member_name(directory, values.pop("member_id", 0)) or owner
+
+    def shown(name: str, value: Any) -> Any:
+        if name in WORDS:
+            return WORDS[name].get(value, str(value))
+        if name == "flags" and "order_id" in values:
+            return enums.OrderFlag(value).name or value
+        if name == "previous" and "phase" in values:
+            return shown("phase", value)
+        if name.endswith("price"):
+            return lookups.price_text(directory, instrument, value)
+        if name.endswith("qty"):
+            return lookups.qty_text(directory, instrument, value)
+        is_cash = name in _CASH or name.endswith("_fee")
+        return PriceScale(CASH_DECIMALS).text(value) if is_cash else value
+
+    rest = {
+        name: shown(name, value)
+        for name, value in values.items()
+        if (value or name in _SHOWN_IF_ZERO) and name not in _HIDDEN
+    }
+    own = ("order_id", "cl_ord_id", "trade_id", "side", "price")
+    return AuditRecord(
+        member=member,
+        account=account,
+        symbol=directory.symbol(instrument),
+        algo_id=algo_id(rest.get("cl_ord_id", "")),
+        principal=rest.pop("operator", ""),
+        qty=rest.pop("qty", "") or rest.pop("order_qty", ""),
+        **{name: rest.pop(name) for name in own if name in rest},
+        detail=key_values(rest),
+    )

@@ -1,0 +1,163 @@
+"""AuditService."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from base64 import b64encode
+from collections.abc import AsyncIterator, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from exchange.api.v1 import audit_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.gateway.call import Call
+from exchange.services.audit import merkle
+from exchange.services.audit.blocks import trade_in
+from exchange.services.audit.heads import Head, KeyList, NotAuthentic
+from exchange.services.audit.proofs import Checkpoint, Inclusion, Receipt, to_json
+from exchange.services.audit.recorder import Recorder
+from exchange.services.audit.schema import SEGMENTS
+from exchange.services.audit.search import Search
+from exchange.services.audit.trail import TrailReader
+from exchange.services.runtime import Context
+from exchange.services.runtime.lookups import PAGE_MAX, invalid
+
+PART_BYTES = 1 << 20
+
+
+@contextmanager
+def _reporting_damage(ctx: Context[Any]) -> Iterator[None]:
+    try:
+        yield
+    except NotAuthentic as error:
+        text = f"the stored audit trail was changed: {error}"
+        ctx.alarm("integrity", text)
+        raise ClientFault("FAILED_PRECONDITION", text) from error
+
+
+class AuditServicer:
+    """The reading half of the service."""
+
+    def __init__(self, ctx: Context[Any], recorder: Recorder) -> None:
+        self._ctx, self._recorder, self._keyring = ctx, recorder, recorder.writer.keyring
+
+    async def SearchAuditTrail(
+        self, request: pb.SearchAuditTrailRequest, call: Call
+    ) -> pb.SearchAuditTrailResponse:
+        """A page of records."""
+        if not request.page_token:
+            await self._recorder.catch_up()
+        search = Search(request, TrailReader(self._recorder.store.engine), self._ctx.directory)
+        with _reporting_damage(self._ctx):
+            return await asyncio.to_thread(search.page)
+
+    async def GetAuditKeys(
+        self, request: pb.GetAuditKeysRequest, call: Call
+    ) -> pb.GetAuditKeysResponse:
+        """The public keys."""
+        return pb.GetAuditKeysResponse(document=to_json(KeyList(self._keyring.public)))
+
+    async def RotateAuditKey(
+        self, request: pb.RotateAuditKeyRequest, call: Call
+    ) -> pb.RotateAuditKeyResponse:
+        """Change the signing keys."""
+        recorder = self._recorder
+        await recorder.write(partial(recorder.writer.rotate, request_id=request.request_id))
+        key_id = self._keyring.public[-1].key_id
+        self._ctx.audit("action", call.principal, "RotateAuditKey", key_id)
+        return pb.RotateAuditKeyResponse(key_id=key_id)
+
+    async def GetAuditHead(
+        self, request: pb.GetAuditHeadRequest, call: Call
+    ) -> pb.GetAuditHeadResponse:
+        """The newest head and a consistency proof."""
+        (trail, head), since = await self._newest(), request.since_size
+        if since > head.size:
+            text = f"the trail has {head.size} records, not {since}: it was cut short or replaced"
+            raise ClientFault("FAILED_PRECONDITION", text)
+        with _reporting_damage(self._ctx):
+            path = await asyncio.to_thread(
+                merkle.consistency_proof, trail.subtree, since, head.size
+            )
+        checkpoint = Checkpoint(head, self._keyring.public, since, path)
+        return pb.GetAuditHeadResponse(document=to_json(checkpoint))
+
+    async def GetTradeReceipt(
+        self, request: pb.GetTradeReceiptRequest, call: Call
+    ) -> pb.GetTradeReceiptResponse:
+        """Inclusion proofs for one trade."""
+        if not request.trade_id:
+            raise invalid("trade_id", "must be 1 or more")
+        trail, head = await self._newest()
+        kinds = ["trade", "trade_busted", "trade_corrected"]
+        query = pb.SearchAuditTrailRequest(
+            trade_id=request.trade_id, kinds=kinds, page_size=PAGE_MAX
+        )
+        with _reporting_damage(self._ctx):
+            page = await asyncio.to_thread(Search(query, trail, self._ctx.directory).page, math.inf)
+            indexes = sorted({one.index for one in page.records if one.index < head.size})
+            records = [await asyncio.to_thread(_inclusion, trail, head, at) for at in indexes]
+        if not records:
+            text = f"trade {request.trade_id} is not in the audit trail; see `exctl trades`"
+            raise ClientFault("NOT_FOUND", text)
+        receipt = Receipt(records, head, self._keyring.public)
+        return pb.GetTradeReceiptResponse(document=to_json(receipt))
+
+    async def SealAuditSegment(
+        self, request: pb.SealAuditSegmentRequest, call: Call
+    ) -> pb.SealAuditSegmentResponse:
+        """Seal the open segment and write its file."""
+        await self._recorder.catch_up()
+        await self._recorder.write(self._recorder.writer.seal)
+        try:
+            with _reporting_damage(self._ctx):
+                await self._recorder.write_segments()
+        except OSError as error:
+            raise ClientFault("FAILED_PRECONDITION", f"cannot write it: {error}") from error
+        name = "".join(head.segment for head in await self._segments(1))
+        self._ctx.audit("action", call.principal, "SealAuditSegment", name)
+        return pb.SealAuditSegmentResponse(name=name)
+
+    async def ListAuditSegments(
+        self, request: pb.ListAuditSegmentsRequest, call: Call
+    ) -> pb.ListAuditSegmentsResponse:
+        """The newest segments."""
+        response = pb.ListAuditSegmentsResponse()
+        for head in await self._segments(PAGE_MAX):
+            root = b64encode(head.root).decode()
+            response.segments.add(
+                name=head.segment, first_index=head.first, tree_size=head.size, root=root
+            )
+        return response
+
+    async def ReadAuditTrail(
+        self, request: pb.ReadAuditTrailRequest, call: Call
+    ) -> AsyncIterator[pb.ReadAuditTrailResponse]:
+        """Everything, as one segment."""
+        _, head = await self._newest()
+        lines = self._recorder.segment_lines(head)
+        with _reporting_damage(self._ctx):
+            while line := await asyncio.to_thread(next, lines, b""):
+                for at in range(0, len(line), PART_BYTES):
+                    yield pb.ReadAuditTrailResponse(data=line[at : at + PART_BYTES])
+
+    async def _newest(self) -> tuple[TrailReader, Head]:
+        await self._recorder.catch_up()
+        trail = TrailReader(self._recorder.store.engine)
+        return trail, await asyncio.to_thread(trail.head)
+
+    async def _segments(self, limit: int) -> list[Head]:
+        query = SEGMENTS.select().order_by(SEGMENTS.c.first.desc()).limit(limit)
+        rows = await self._recorder.store.rows(query)
+        return [msgspec.json.decode(row.head, type=Head) for row in rows]
+
+
+def _inclusion(trail: TrailReader, head: Head, index: int) -> Inclusion:
+    leaf, path = trail.leaf(index), merkle.inclusion_proof(trail.subtree, index, head.size)
+    if not merkle.is_included(merkle.leaf_hash(leaf), index, head.size, path, head.root):
+        raise NotAuthentic(f"the records near {index} do not give the signed root")
+    return Inclusion(trade_in(leaf), index, leaf, path)

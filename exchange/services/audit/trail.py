@@ -1,0 +1,202 @@
+"""The stored trail: appends blocks under a signed head, and reads blocks and tree nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.services.audit import merkle
+from exchange.services.audit.blocks import Block, mentions
+from exchange.services.audit.heads import Head, NotAuthentic
+from exchange.services.audit.keyring import Keyring
+from exchange.services.audit.schema import BLOCKS, INDEX, NODES, SEGMENTS, TIP
+
+TILE_HEIGHT = 8
+"""Nodes below this height are not stored but recomputed from their records."""
+
+CURSORS_MAX = 256
+_BLOCKS_PER_QUERY = 16
+_BUCKET_BITS = {"order_id": 10, "trade_id": 8, "log_index": 6}
+
+
+class Tip(msgspec.Struct):
+    """The end of the trail.
+
+    Attributes:
+        cursors: the last stored number of each node's access log.
+        day, sealed: the UTC date and first leaf of the open segment.
+    """
+
+    head: Head
+    peaks: list[bytes] = []
+    cursors: dict[str, int] = {}
+    day: str = ""
+    sealed: int = 0
+
+
+def index_key(field: str, value: int) -> int:
+    """The index entry under which the blocks with an id, and its neighbours, are listed."""
+    return (value >> _BUCKET_BITS[field]) * 4 + list(_BUCKET_BITS).index(field)
+
+
+def _index_of(block: Block) -> tuple[int, int, set[int]]:
+    keys = set()
+    for field, bits in _BUCKET_BITS.items():
+        if field == "log_index":
+            ids = {event.log_index for event in block.access}
+        else:
+            ids = set().union(*(values for _, values in mentions(block.batches, field)))
+        keys |= {index_key(field, bucket << bits) for bucket in {n >> bits for n in ids if n}}
+    times = [batch.head.ts_ns for batch in block.batches] + [one.ts_ns for one in block.access]
+    return min(times, default=0), max(times, default=0), keys
+
+
+class TrailWriter:
+    """Extends the trail. It trusts the database only at the start, after checking the head."""
+
+    def __init__(self, db: sa.Connection, keyring: Keyring) -> None:
+        self.keyring = keyring
+        state = db.scalar(TIP.select())
+        if state is None:
+            if keyring.public and keyring.public[-1].from_size:
+                raise NotAuthentic(f"the trail that {keyring.path} signed is missing; restore it")
+            if keyring.needs_rotation:
+                keyring.rotate(0)
+            state = msgspec.json.encode(Tip(keyring.head(merkle.Frontier())))
+            db.execute(TIP.insert().values(state=state))
+        self.tip = msgspec.json.decode(state, type=Tip)
+        self._tree = merkle.Frontier(self.tip.head.size, self.tip.peaks)
+        try:
+            if not keyring.public:
+                raise NotAuthentic("the key file is missing")
+            self.tip.head.verify(keyring.public)
+            if self._tree.root != self.tip.head.root:
+                raise NotAuthentic("the tree does not match its head")
+        except NotAuthentic as error:
+            raise NotAuthentic(
+                f"the stored trail fails verification with {keyring.path}: {error}. "
+                "Restore both from a backup"
+            ) from error
+        if keyring.needs_rotation:
+            self.rotate(db, "")
+
+    def append(self, db: sa.Connection, block: Block, day: str) -> None:
+        """Store a block and sign the new head, so that no stored record is ever unsigned."""
+        tip, first = self.tip, self._tree.size
+        if day > tip.day:
+            self.seal(db)
+            tip.day = day
+        if levels := self._tree.extend(list(map(merkle.leaf_hash, block.leaves()))):
+            min_ns, max_ns, keys = _index_of(block)
+            row = {"first": first, "min_ns": min_ns, "max_ns": max_ns, "data": block.pack()}
+            db.execute(BLOCKS.insert(), row)
+            if keys:
+                db.execute(INDEX.insert(), [{"key": key, "block": first} for key in keys])
+        if nodes := [
+            {"height": height, "position": position, "hash": node}
+            for height, (start, hashes) in enumerate(levels[TILE_HEIGHT:], TILE_HEIGHT)
+            for position, node in enumerate(hashes, start)
+        ]:
+            db.execute(NODES.insert(), nodes)
+        moved = {event.log_id: event.number for event in block.access if event.log_id}
+        idle = [cursor for cursor in tip.cursors.items() if cursor[0] not in moved]
+        tip.cursors = dict(idle[-CURSORS_MAX:]) | moved
+        self._save(db)
+
+    def seal(self, db: sa.Connection) -> None:
+        """End the open segment, if it has records."""
+        first = self.tip.sealed
+        if self._tree.size > first:
+            head = self.keyring.head(self._tree, f"{self.tip.day}-{first:016}.segment", first)
+            db.execute(SEGMENTS.insert().values(first=first, head=msgspec.json.encode(head)))
+            self.tip.sealed = head.size
+            self._save(db)
+
+    def rotate(self, db: sa.Connection, request_id: str) -> None:
+        """Change keys and sign the head with the new ones."""
+        self.keyring.rotate(self._tree.size, request_id)
+        self._save(db)
+
+    def _save(self, db: sa.Connection) -> None:
+        self.tip.head, self.tip.peaks = self.keyring.head(self._tree), self._tree.peaks
+        db.execute(TIP.update().values(state=msgspec.json.encode(self.tip)))
+
+
+class TrailReader:
+    """Reads what is committed, in short transactions, so that a slow reader holds up nothing."""
+
+    def __init__(self, engine: sa.Engine) -> None:
+        self._engine = engine
+        self._tile = lru_cache(4)(self._read_tile)
+
+    def head(self) -> Head:
+        """The newest head."""
+        with self._engine.connect() as db:
+            return msgspec.json.decode(db.scalars(TIP.select()).one(), type=Tip).head
+
+    def blocks(
+        self, leaves: range, *conditions: sa.ColumnElement[bool], backwards: bool = False
+    ) -> Iterator[sa.RowMapping]:
+        """The rows of the blocks that hold some leaves."""
+        first = BLOCKS.c.first
+        query = BLOCKS.select().where(*conditions).order_by(first.desc() if backwards else first)
+        with self._engine.connect() as db:
+            low = db.scalar(sa.select(sa.func.max(first)).where(first <= leaves.start)) or 0
+        high = leaves.stop
+        while True:
+            with self._engine.connect() as db:
+                part = query.where(first >= low, first < high).limit(_BLOCKS_PER_QUERY)
+                rows = db.execute(part).mappings().all()
+            yield from rows
+            if len(rows) < _BLOCKS_PER_QUERY:
+                return
+            low, high = (low, rows[-1]["first"]) if backwards else (rows[-1]["first"] + 1, high)
+
+    def checked_blocks(self, head: Head) -> Iterator[bytes]:
+        """The packed blocks under a head. Raises NotAuthentic if a search would miss one."""
+        for row in self.blocks(range(head.first, head.size)):
+            *times, keys = _index_of(Block.unpack(row["data"]))
+            listed = sa.select(INDEX.c.key).where(INDEX.c.block == row["first"])
+            with self._engine.connect() as db:
+                found = set(db.scalars(listed.where(INDEX.c.key.in_(keys))))
+            if found != keys or times != [row["min_ns"], row["max_ns"]]:
+                raise NotAuthentic(f"the search index does not match block {row['first']}")
+            yield row["data"]
+
+    def leaf(self, index: int) -> bytes:
+        """One leaf."""
+        return self._leaves(index, 1)[0]
+
+    def subtree(self, height: int, position: int) -> bytes:
+        """As `merkle.Subtrees`."""
+        if height < TILE_HEIGHT:
+            tree = merkle.Frontier()
+            tree.extend(list(map(merkle.leaf_hash, self._leaves(position << height, 1 << height))))
+            return tree.root
+        with self._engine.connect() as db:
+            node = db.scalar(sa.select(NODES.c.hash).filter_by(height=height, position=position))
+        if node is None:
+            raise NotAuthentic(f"tree node {position} at height {height} is missing")
+        return bytes(node)
+
+    def _leaves(self, start: int, count: int) -> list[bytes]:
+        offset = start % (1 << TILE_HEIGHT)
+        leaves = self._tile(start - offset)[offset : offset + count]
+        if len(leaves) < count:
+            raise NotAuthentic(f"records near {start} are missing")
+        return leaves
+
+    def _read_tile(self, start: int) -> list[bytes]:
+        end, leaves = start + (1 << TILE_HEIGHT), []
+        for row in self.blocks(range(start, end)):
+            first = row["first"]
+            leaves += Block.unpack(row["data"]).leaves()[max(start - first, 0) : end - first]
+        return leaves
+
+
+def indexed(key: int) -> sa.ColumnElement[bool]:
+    """The condition that a block is listed under an index key."""
+    return BLOCKS.c.first.in_(sa.select(INDEX.c.block).where(INDEX.c.key == key))

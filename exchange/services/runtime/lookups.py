@@ -1,0 +1,98 @@
+"""Resolve the names, periods and page tokens of a service's requests, or refuse them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from typing import Any
+
+from google.protobuf.timestamp_pb2 import Timestamp
+
+from exchange.errors import ClientFault
+from exchange.feeds.directory import Directory
+from exchange.model.price_scale import PriceScale
+from exchange.model.spelling import folded
+from exchange.model.units import NS_PER_S, TIMESTAMP_MAX_NS
+
+PAGE_DEFAULT, PAGE_MAX = 100, 1000
+
+
+def invalid(field: str, requirement: str) -> ClientFault:
+    """The error for a bad field."""
+    return ClientFault("INVALID_FIELD", f"{field} {requirement}", field=field)
+
+
+def one_of(field: str, word: str, choices: Collection[str]) -> str:
+    """The choice that a word names, in any case and punctuation."""
+    for choice in choices:
+        if folded(choice) == folded(word):
+            return choice
+    raise invalid(field, f"{word[:50]!r} must be one of: {', '.join(choices)}")
+
+
+def member_id(directory: Directory, name: str) -> int:
+    """The id of a member; 0 for ""."""
+    if member := directory.member_by_name(name.strip()):
+        return member.member_id
+    if name:
+        raise ClientFault("NOT_FOUND", f"no member {name[:50]!r}; see `exctl member list`")
+    return 0
+
+
+def instrument_id(directory: Directory, symbol: str) -> int:
+    """The id of an instrument; 0 for ""."""
+    if instrument := directory.instrument_by_symbol(symbol.strip().upper()):
+        return instrument.instrument_id
+    if symbol:
+        raise ClientFault("NOT_FOUND", f"no symbol {symbol[:50]!r}; see `exctl instrument list`")
+    return 0
+
+
+def period(request: Any) -> range:
+    """The nanoseconds from `start_time` to `end_time`; unbounded where one is unset."""
+    start, end = (
+        min(max(time.seconds * NS_PER_S + time.nanos, 0), TIMESTAMP_MAX_NS)
+        for time in (request.start_time, request.end_time)
+    )
+    if not request.HasField("end_time"):
+        end = TIMESTAMP_MAX_NS
+    if end < start:
+        raise invalid("end_time", "is before start_time; swap them")
+    return range(start, end)
+
+
+def page(request: Any) -> tuple[int, int | None]:
+    """The page size, and the number in the page token."""
+    if request.page_size > PAGE_MAX:
+        raise invalid("page_size", f"{request.page_size} must be at most {PAGE_MAX}")
+    if not re.fullmatch(r"[0-9]{0,18}", token := request.page_token):
+        raise invalid("page_token", "must come from the previous page")
+    return request.page_size or PAGE_DEFAULT, int(token) if token else None
+
+
+def timestamp(ts_ns: int) -> Timestamp:
+    """Unix nanoseconds as a message."""
+    return Timestamp(seconds=ts_ns // NS_PER_S, nanos=ts_ns % NS_PER_S)
+
+
+def member_name(directory: Directory, number: int) -> str:
+    """The name of a member; "" if unknown."""
+    member = directory.member(number)
+    return member.name if member else ""
+
+
+def account_names(directory: Directory, number: int) -> tuple[str, str]:
+    """The member and name of an account; empty if unknown."""
+    account = directory.account(number)
+    return (member_name(directory, account.member_id), account.name) if account else ("", "")
+
+
+def price_text(directory: Directory, instrument: int, price: int) -> str:
+    """A displayed price; "" for none."""
+    return PriceScale.of(directory.instrument(instrument)).text(price) if price else ""
+
+
+def qty_text(directory: Directory, instrument: int, qty: int) -> str:
+    """A displayed quantity."""
+    listed = directory.instrument(instrument)
+    return PriceScale(listed.qty_decimals if listed else 0).text(qty)
