@@ -33,6 +33,7 @@ from tests.bench.latency_bench import bench_latency
 from tests.bench.links_bench import bench_links
 from tests.bench.longevity_bench import bench_day_end, bench_memory
 from tests.bench.machine import machine
+from tests.bench.market_data_bench import bench_market_data
 from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
 from tests.bench.replicated_bench import bench_replicated
@@ -62,6 +63,7 @@ SECTIONS: dict[str, Bench] = {
     "recovery": lambda report, where, quick: bench_recovery(report, where, quick=quick),
     "snapshot": lambda report, where, quick: bench_snapshot(report, where, quick=quick),
     "feed": lambda report, where, quick: bench_feed(report, where, quick=quick),
+    "marketdata": lambda report, where, quick: bench_market_data(report, where, quick=quick),
     "strangers": lambda report, where, quick: bench_strangers(report, where, quick=quick),
     "encryption": lambda report, where, quick: bench_encryption(report, where, quick=quick),
     "import": lambda report, where, quick: bench_import(report, where, quick=quick),
