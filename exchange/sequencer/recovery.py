@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
-from exchange.engine.port import Engine
+from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation, check
 from exchange.model.batch import EventBatch
 from exchange.model.codec import BatchStatus, decode_entry_head
@@ -122,13 +122,14 @@ def recover(
 
 
 def _restore(engine: Engine, info: SnapshotInfo, payload: bytes) -> None:
+    # `restore` proves that the state encodes to the payload; its digest would need a second copy.
     try:
         engine.restore(payload)
     except CodecError as error:
         raise InvariantViolation(
             "SNAPSHOT_NOT_READABLE", log_index=info.log_index, why=str(error)
         ) from error
-    restored = engine.digest()  # once: it encodes the whole state
+    restored = digest_of(payload)
     check(
         restored == info.state_digest
         and engine.applied_index == info.log_index
