@@ -97,12 +97,12 @@ class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     session_commands: Positive = 4096
     deadline_s_max: Positive = 60
     disk_reserve_bytes: Annotated[int, msgspec.Meta(ge=0)] = 256 << 20
-    memory_bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
     calls: Positive = 16_384
     caller_calls: Positive = 4096
     connection_calls: Positive = 256
     stranger_rate: Annotated[int, msgspec.Meta(ge=0)] = 100
     member_rate: Annotated[int, msgspec.Meta(ge=0)] | None = None
+    memory_bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
 class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

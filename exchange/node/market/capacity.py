@@ -13,8 +13,8 @@ from exchange.engine.port import NATIVE
 from exchange.engine.retirement_views import Usage, table_limits
 from exchange.errors import NotServing, OutcomeUnknown, Overloaded
 from exchange.node.market.core import MarketCore
+from exchange.node.market.memory_limits import memory_limits
 from exchange.node.market.snapshot_pace import SnapshotPace
-from exchange.node.process.memory_limits import memory_limits
 
 log = logging.getLogger("lockstep.node")
 

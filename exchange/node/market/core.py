@@ -272,8 +272,7 @@ class MarketCore:
             NotServing: the node is stopping, or does not hear from the others.
         """
         self.leadership.refuse_commands()
-        if not owner:  # members send no kind that depends on the version
-            self.rules.admit(body)
+        self.rules.admit(body)
         self.memory.admit(owner, body, count)
         if self.alarms.text_of(DISK) and not _lowers_risk(body):
             raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)

@@ -17,7 +17,7 @@ from exchange.model.codec import encode_command
 from exchange.model.retirement import IdWindow, SetIdWindow
 from exchange.node.market import capacity
 from exchange.node.market.memory_gate import SPARE_COMMANDS, MemoryGate
-from exchange.node.process.memory_limits import MemoryLimit
+from exchange.node.market.memory_limits import MemoryLimit
 from tests.node_rig import STOCK, running, send, until
 from tests.recorder import cancel
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.node.process.memory_limits import memory_limits
+from exchange.node.market.memory_limits import memory_limits
 
 V2 = {
     "proc/self/cgroup": "0::/pod/node\n",
