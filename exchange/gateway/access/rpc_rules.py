@@ -40,6 +40,18 @@ RULES: dict[str, dict[P, str]] = {
         P.COMPLIANCE: "SealAuditSegment",
         P.CLUSTER_ADMIN: "RotateAuditKey",
     },
+    "ClearingService": {
+        P.VENUE_READ: "GetClearingStatus VerifyClearing ListSettlementInstructions",
+        P.SIGNED_IN: "GetClearingRules ListCorporateActions GetAccruedInterest",
+        P.ACCOUNT_READ: "ListObligations ListClearedTrades ListSettledBalances "
+        "ListClearingEntries ListEntitlements ListTaxLots GetPerformance "
+        "GetStatement ReconcileFile",
+        P.MEMBER_READ: "ListExposures",
+        P.CLEARING: "SubmitDepositoryMessage SetClearingRules RunSettlement BuyIn "
+        "CompensateFail PostCollateral DeclareDefault AnnounceCorporateAction "
+        "CancelCorporateAction SetFinalPrice RetryClearingCommands",
+        P.TRADE: "ExerciseOption SelectTaxLots",
+    },
     "ClusterService": {
         P.PUBLIC: "GetStatus",
         P.VENUE_READ: "GetDigest GetCapacity GetDrStatus",
