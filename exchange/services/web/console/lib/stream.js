@@ -3,6 +3,7 @@ import { token } from "./api.js";
 import { store, useEffect, useState } from "./ui.js";
 
 const SILENCE_MS = 6000;
+const PAINT_MS = 100;
 const RECONNECT_MS = 1000;
 
 /** `{problem, since}`: why the data on screen is stale, if it is. */
@@ -109,6 +110,19 @@ export function subscribe(params, onMessage) {
   };
 }
 
+const unpainted = new Map();
+
+/** Set states together, at most every PAINT_MS, so that a slow device keeps up with a fast feed. */
+function paintSoon(setState, state) {
+  if (!unpainted.size) {
+    setTimeout(() => {
+      unpainted.forEach((latest, set) => set(latest));
+      unpainted.clear();
+    }, PAINT_MS);
+  }
+  unpainted.set(setState, state);
+}
+
 /** A channel's messages folded by `reduce(state, message)`; by default its latest data. */
 export function useChannel(params, reduce = (_, message) => message.data, initial = undefined) {
   const key = JSON.stringify(params);
@@ -118,7 +132,7 @@ export function useChannel(params, reduce = (_, message) => message.data, initia
     let value = initial;
     return subscribe(params, (message) => {
       value = reduce(value, message);
-      setState({ key, value });
+      paintSoon(setState, { key, value });
     });
   }, [key]);
   return state && state.key === key ? state.value : initial;
