@@ -11,6 +11,8 @@ import msgspec
 
 from cli import exchange, exctl
 from exchange.config import NodeConfig
+from exchange.services.runtime.definition import load_service, service_names
+from exchange.services.runtime.settings import Settings
 from tests.tidy_source import ROOT
 
 PROGRAMS = {"exchange": exchange.main, "exctl": exctl.main}
@@ -58,6 +60,7 @@ def _section(title, path, struct):
         kinds = (field.type, *typing.get_args(field.type))
         name = f"{path}.{field.encode_name}".lstrip(".")
         if inner := next((kind for kind in kinds if hasattr(kind, "__struct_fields__")), None):
+            name += ".NAME" * (typing.get_origin(field.type) is dict)
             many = typing.get_origin(field.type) in {tuple, list}
             nested += _section(f"`[[{name}]]`" if many else f"`[{name}]`", name, inner)
         elif field.default in (None, msgspec.NODEFAULT):
@@ -75,7 +78,10 @@ def configuration_page():
         "Generated from the code by `make docs`. Files are TOML. Unknown keys are refused, and",
         "relative paths start at the file's folder.",
         *_section("node.toml", "", NodeConfig),
+        *_section("services.toml", "", Settings),
     ]
+    for name in service_names():
+        lines += _section(f"`[{name}]`", name, load_service(name).config)
     return "\n".join(lines) + "\n"
 
 

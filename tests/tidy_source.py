@@ -46,9 +46,9 @@ def parse(path: str, text: str) -> Source:
     return Source(PurePosixPath(path), text, ast.parse(text, filename=path))
 
 
-def sources(*tops: str) -> list[Source]:
+def sources(*tops: str) -> Iterator[Source]:
     """Return every hand-written Python file under the given top folders, sorted by path."""
-    return [parse(name, (ROOT / name).read_text(encoding="utf-8")) for name in _names(tops)]
+    return (parse(name, (ROOT / name).read_text(encoding="utf-8")) for name in _names(tops))
 
 
 def _names(tops: tuple[str, ...]) -> Iterator[str]:

@@ -100,5 +100,5 @@ def services_notice(data: Path) -> str:
     """The endpoints and links of the running services, as lines; "" if there are none."""
     try:
         return (data / NOTICE_FILE).read_text("utf-8")
-    except (FileNotFoundError, PermissionError):
+    except (FileNotFoundError, NotADirectoryError, PermissionError):
         return ""

@@ -14,6 +14,7 @@ import pytest
 
 from chaos.checks.journal_reader import entries
 from cli.local.ports import free_ports
+from exchange.client import instrument
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from tests.cli.conftest import Exctl, Up, exchange, own_settings, run  # noqa: F401
 from tests.compatibility.interfaces import breaks, describe
@@ -37,7 +38,14 @@ def test_the_grpc_api_has_no_breaking_change():
 
 def test_commands_flags_config_keys_and_python_names_remain():
     released = json.loads(gzip.decompress((RELEASE / "interfaces.json.gz").read_bytes()))
+    python = released["python"]
+    del python["exchange.model.command"]["ALL_FIELDS"]  # only imported there, from model.instrument
+    # This default now depends on new arguments. Without them it must be the released one.
+    default = python["exchange.client"]["instrument"]["max_order_qty"].pop("default")
 
+    assert (
+        instrument("A", "crypto", currency="USD", mic="XLCK", tick_size=1).max_order_qty == default
+    )
     assert list(breaks(released, describe(imported=True))) == []
 
 

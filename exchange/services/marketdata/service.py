@@ -41,14 +41,15 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 async def run(ctx: Context[Config]) -> None:
     """Follow the events, and serve once they have been caught up with."""
-    with closing(LocalCache(ctx.data_dir / "tape.sqlite", SCHEMA)) as cache:
-        market = Products(await _starting_state(ctx, cache), Tape(cache.db))
-        servicer = LiveServicer(ctx, market, ctx.config.quality)
-        ctx.spawn(_serve(ctx, market, servicer))
-        with closing(market):
-            async for page in follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS):
-                market.fold(page.batches)
-                servicer.on_page()
+    # The cache must outlive the gRPC server, whose streams read it.
+    cache = ctx.cleanup.enter_context(closing(LocalCache(ctx.data_dir / "tape.sqlite", SCHEMA)))
+    market = Products(await _starting_state(ctx, cache), Tape(cache.db))
+    servicer = LiveServicer(ctx, market, ctx.config.quality)
+    ctx.spawn(_serve(ctx, market, servicer))
+    with closing(market):
+        async for page in follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS):
+            market.fold(page.batches)
+            servicer.on_page()
 
 
 async def _starting_state(ctx: Context[Config], cache: LocalCache) -> ProductState:
