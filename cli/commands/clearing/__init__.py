@@ -1,0 +1,1 @@
+"""`exctl clearing` and `exctl action`."""

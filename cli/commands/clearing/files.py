@@ -1,0 +1,142 @@
+"""`exctl clearing`: statements, reconciliation files and ISO 20022 messages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.commands.clearing.calls import (
+    account_option,
+    call,
+    from_option,
+    rows,
+    show,
+    to_option,
+)
+from cli.framework.exit_codes import REFUSED, UNHEALTHY
+from cli.framework.verb import (
+    App,
+    Verb,
+    member_option,
+    with_app,
+)
+from exchange.errors import OperatorFault
+
+
+@click.command("statement", cls=Verb)
+@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@member_option
+@account_option
+@from_option
+@to_option
+@click.option("--confirmations", is_flag=True, help="Only the trade confirmations.")
+@with_app
+def statement(app: App, /, file: Path, **fields: Any) -> None:
+    """Write an account statement to a .pdf or .csv file.
+
+    \b
+    Examples:
+      exctl clearing statement january.pdf --member alice --from 2027-01-01 --to 2027-01-31
+    """
+    written = _write(file, call(app, "GetStatement", format=file.suffix[1:], **fields).content)
+    app.output.record(written, written)
+
+
+@click.command("reconcile", cls=Verb)
+@click.argument("file", required=False)
+@member_option
+@account_option
+@click.option("--decimal-mark", type=click.Choice([".", ","]), help="Default: detect.")
+@click.option("--sheet", metavar="NAME", help="The worksheet.")
+@click.option("--ignore-column", "ignored", multiple=True, metavar="NAME", help="Skip a column.")
+@with_app
+def reconcile(
+    app: App, /, file: str | None, member: str | None, account: str | None, **reading: Any
+) -> None:
+    """Compare the books with a member's CSV or xlsx file, or without FILE with the engine.
+
+    The file has columns of `obligations`, `trades` or `balances`. Exits with 5 on a break.
+
+    \b
+    Examples:
+      exctl clearing reconcile
+      exctl clearing reconcile positions.xlsx --member alice
+    """
+    from exchange.client.clearing_calls import Clearing
+    from exchange.services.clearing.reconciliation import MemberFile
+
+    if file:
+        theirs = MemberFile(file, **reading)
+        breaks = app.run(
+            lambda client: theirs.breaks(Clearing(client).send, member or "", account or ""),
+            member=member,
+        )
+    else:
+        breaks = call(app, "VerifyClearing").breaks
+    if breaks or app.output.form != "table":
+        show(app, "breaks", breaks, "item field ours theirs")
+    if breaks:
+        raise click.exceptions.Exit(UNHEALTHY)
+    app.output.note("no breaks")
+
+
+@click.command("instructions", cls=Verb)
+@click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
+@with_app
+def instructions(app: App, /, folder: Path) -> None:
+    """Write each open instruction for the external depository as a sese.023 file.
+
+    \b
+    Examples:
+      exctl clearing instructions outbox
+    """
+    found = rows(app, "ListSettlementInstructions")
+    app.output.items(
+        "instructions",
+        [_write(folder / f"sese.023-{one.id}.xml", one.xml.encode()) for one in found],
+    )
+
+
+@click.command("confirm", cls=Verb)
+@click.argument("files", nargs=-1, required=True)
+@with_app
+def confirm_files(app: App, /, files: tuple[str, ...]) -> None:
+    """Apply sese.024 and sese.025 files, each on its own. Exits with 1 if any is refused.
+
+    \b
+    Examples:
+      exctl clearing confirm inbox/*.xml
+    """
+    from exchange.client import AsyncClient, InvalidRequestError, RefusedError
+    from exchange.client.clearing_calls import Clearing
+    from exchange.files.text import read_bytes
+
+    async def submit(client: AsyncClient) -> list[dict[str, object]]:
+        results: list[dict[str, object]] = []
+        for file in files:
+            try:
+                done = await Clearing(client).call(
+                    "SubmitDepositoryMessage", content=read_bytes(file)
+                )
+                results.append({"file": file, "applied": True, "result": done.summary})
+            except (InvalidRequestError, RefusedError, OperatorFault) as error:
+                results.append({"file": file, "applied": False, "result": str(error)})
+        return results
+
+    results = app.run(submit)
+    app.output.items("messages", results)
+    if not all(result["applied"] for result in results):
+        raise click.exceptions.Exit(REFUSED)
+
+
+def _write(path: Path, content: bytes) -> dict[str, object]:
+    partial = path.with_name(f"{path.name}.partial")
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        partial.write_bytes(content)
+        partial.replace(path)
+    except OSError as error:
+        raise OperatorFault(f"cannot write {path}: {error.strerror}") from error
+    return {"file": str(path), "bytes": len(content)}

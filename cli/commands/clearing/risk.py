@@ -1,0 +1,125 @@
+"""`exctl clearing`: fails, margin and defaults."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from cli.commands.clearing.calls import (
+    account_option,
+    change,
+    rows,
+    show,
+)
+from cli.framework.confirm import confirm
+from cli.framework.params import CODE, NUMBER, Whole
+from cli.framework.verb import (
+    App,
+    Verb,
+    member_option,
+    request_id_option,
+    with_app,
+    yes_option,
+)
+
+
+@click.command("fails", cls=Verb)
+@member_option
+@account_option
+@with_app
+def fails(app: App, /, **fields: Any) -> None:
+    """List obligations that were due and did not settle.
+
+    \b
+    Examples:
+      exctl clearing fails
+    """
+    columns = "id member symbol #net_qty #net_amount settlement_date #settled_qty age reason"
+    show(app, "obligations", rows(app, "ListObligations", status="failing", **fields), columns)
+
+
+@click.command("buy-in", cls=Verb)
+@click.argument("obligation_id", type=Whole(1, 2**63 - 1))
+@click.option("--seller", required=True, metavar="MEMBER", help="Who supplies them.")
+@click.option("--price", type=NUMBER, help="Default: the market price plus the premium.")
+@request_id_option
+@with_app
+def buy_in(app: App, /, **fields: Any) -> None:
+    """Buy the securities of a failing delivery at the failing member's cost.
+
+    \b
+    Examples:
+      exctl clearing buy-in 17 --seller mm1 --price 101.5
+    """
+    change(app, "BuyIn", **fields)
+
+
+@click.command("compensate", cls=Verb)
+@click.argument("obligation_id", type=Whole(1, 2**63 - 1))
+@click.option("--price", type=NUMBER, help="Default: the market price plus the premium.")
+@request_id_option
+@with_app
+def compensate(app: App, /, **fields: Any) -> None:
+    """Replace a failing delivery with cash.
+
+    \b
+    Examples:
+      exctl clearing compensate 17
+    """
+    change(app, "CompensateFail", **fields)
+
+
+@click.command("margin", cls=Verb)
+@member_option
+@with_app
+def margin(app: App, /, **fields: Any) -> None:
+    """List counterparty exposure, clearing margin and calls.
+
+    \b
+    Examples:
+      exctl clearing margin
+    """
+    columns = (
+        "member currency #gross #mark_to_market #scenario_loss #requirement #collateral "
+        "#default_fund #call deadline status"
+    )
+    show(app, "exposures", rows(app, "ListExposures", **fields), columns)
+
+
+@click.command("collateral", cls=Verb)
+@click.argument("amount", type=NUMBER)
+@click.argument("currency", type=CODE)
+@member_option
+@click.option(
+    "--purpose", type=click.Choice(["margin", "default_fund", "capital"]), help="Default: margin."
+)
+@click.option("--release", is_flag=True, help="Return it.")
+@request_id_option
+@with_app
+def collateral(app: App, /, amount: str, release: bool, **fields: Any) -> None:
+    """Post or release margin, a default fund contribution or house capital.
+
+    \b
+    Examples:
+      exctl clearing collateral 50000 USD --member alice
+      exctl clearing collateral 1000000 USD --purpose capital
+    """
+    change(app, "PostCollateral", amount=f"-{amount}" if release else amount, **fields)
+
+
+@click.command("default", cls=Verb)
+@click.argument("member")
+@click.option("--successor", required=True, metavar="MEMBER", help="Who takes over its positions.")
+@yes_option
+@request_id_option
+@with_app
+def default(app: App, /, member: str, yes: bool, **fields: Any) -> None:
+    """Declare a member in default, close it out and run the waterfall.
+
+    \b
+    Examples:
+      exctl clearing default bob --successor mm1 --yes
+    """
+    confirm(f"{member} will be stopped and all its accounts closed out", member, yes=yes)
+    change(app, "DeclareDefault", member=member, **fields)

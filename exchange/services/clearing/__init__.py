@@ -1,0 +1,1 @@
+"""Clearing, settlement, corporate actions and statements; see docs/clearing.md."""

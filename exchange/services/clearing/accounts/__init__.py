@@ -1,0 +1,1 @@
+"""Charges, tax lots, performance and statements."""

@@ -1,0 +1,95 @@
+"""Broker commissions, volume tiers, rebates and interest."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from fractions import Fraction
+
+from exchange.services.clearing.amounts import BP, ONE, unit_of
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import House, Leg, TradeRow
+from exchange.services.clearing.calendars import add_days
+
+VOLUME_DAYS = 30
+
+
+def commission(books: Books, account: int, currency: str, value: int) -> int:
+    """What a client account owes its broker for a trade."""
+    member = books.market.accounts[account].member_id
+    terms = books.rules.commissions.get(books.market.members[member])
+    if terms is None or account == _broker(books, account):
+        return 0
+    amount = max(abs(value) * Fraction(terms.bp) * BP, Fraction(terms.minimum) * ONE)
+    return books.rounded(currency, amount)
+
+
+def count_trade(books: Books, trade: TradeRow, sign: int) -> None:
+    """Accrue (1) or reverse (-1) a trade's commissions and volume."""
+    market = books.market
+    instrument = market.instruments[trade.instrument]
+    for account, owed in (
+        (trade.buyer, trade.buy_commission),
+        (trade.seller, trade.sell_commission),
+    ):
+        books.accruals.add(("commission", account, instrument.currency), -sign * owed)
+    buyer, seller = (market.accounts[key].member_id for key in (trade.buyer, trade.seller))
+    counts = books.rules.tiers and buyer != seller
+    if counts and market.rate(unit_of(instrument))[0] == books.rules.tier_currency:
+        for member in (buyer, seller):
+            books.volumes.add((member, books.head.date), sign * abs(trade.worth))
+
+
+def collect_commissions(books: Books) -> None:
+    """Move accrued commissions to each broker's first account."""
+    for currency, owed in _take(books, "commission").items():
+        earned: Counter[int] = Counter()
+        for account, amount in owed.items():
+            earned[_broker(books, account)] -= amount
+        for kind, amounts in (("commission", owed), ("brokerage", earned)):
+            legs = [Leg(account, currency, amount) for account, amount in amounts.items()]
+            books.post(kind, books.head.date, legs, House.TREASURY)
+
+
+def accrue_interest(books: Books) -> None:
+    """Accrue one day on settled cash, and pay or charge it on the last day of the month."""
+    for (account, unit), balance in books.settled.items():
+        if account > 0 and (terms := books.rules.interest.get(unit)):
+            rate = BP * (terms.credit_bp if balance > 0 else terms.debit_bp) / terms.year_days
+            books.accruals.add(("interest", account, unit), round(balance * rate))
+    if add_days(books.head.date, 1).endswith("-01"):
+        for currency, amounts in _take(books, "interest").items():
+            books.pay("interest", books.head.date[:7], currency, amounts, House.TREASURY)
+
+
+def review_tiers(books: Books) -> None:
+    """Give each member the tier of its rolling volume, and that tier's rebate on today's."""
+    rules, today = books.rules, books.head.date
+    too_old = add_days(today, -VOLUME_DAYS)
+    books.volumes.drop(*(key for key in books.volumes if key[1] <= too_old))
+    volumes, rebates = Counter(dict.fromkeys(books.tiers, 0)), {}
+    for (member, _), volume in books.volumes.items():
+        volumes[member] += volume
+    for member, volume in sorted(volumes.items()):
+        reached = (tier for tier in rules.tiers if Fraction(tier.volume) * ONE <= volume)
+        best = max(reached, key=lambda tier: tier.volume, default=None)
+        if (tier := best.tier if best else 0) != books.tiers.get(member, 0):
+            name = books.market.members[member]
+            books.command(
+                "set_tier", f"volume of {name}", member=name, tier=books.tiers.put(member, tier)
+            )
+        if best:
+            rebate = books.volumes.get((member, today), 0) * Fraction(best.rebate_bp) * BP
+            rebates[books.market.accounts_of[member][0]] = rebate
+    books.pay("rebate", today, rules.tier_currency, rebates, House.TREASURY)
+
+
+def _broker(books: Books, account: int) -> int:
+    return books.market.accounts_of[books.market.accounts[account].member_id][0]
+
+
+def _take(books: Books, kind: str) -> dict[str, dict[int, int]]:
+    found: defaultdict[str, dict[int, int]] = defaultdict(dict)
+    for key in sorted(key for key in books.accruals if key[0] == kind):
+        found[key[2]][key[1]] = books.accruals[key]
+        books.accruals.drop(key)
+    return found

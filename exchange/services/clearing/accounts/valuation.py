@@ -1,0 +1,78 @@
+"""Daily account values, and the time-weighted return that they give."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from fractions import Fraction
+from functools import cache
+
+from exchange.model.enums import AssetClass
+from exchange.services.clearing.amounts import unit_of
+from exchange.services.clearing.assets.bonds import accrued_amount
+from exchange.services.clearing.assets.corporate_actions import per_unit
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import Valuation
+from exchange.services.clearing.books.stored import json_text
+from exchange.services.clearing.books.tables import PRICES, VALUATIONS
+
+
+def prices(books: Books) -> dict[str, tuple[int, int]]:
+    """The value of each security and coin in its reporting currency, as a ratio."""
+    units = map(unit_of, books.market.instruments.ordered())
+    return {unit: books.market.rate(unit)[1].as_integer_ratio() for unit in units}
+
+
+def valuations(books: Books, only: int = 0) -> list[Valuation]:
+    """The present value of one account or all. Futures count through their variation margin."""
+    market, today, rate_of = books.market, books.head.date, cache(books.market.rate)
+    values = Counter({key[:2]: 0 for key in books.flows})
+
+    def add(account: int, unit: str, amount: Fraction | int) -> None:
+        currency, rate = rate_of(unit)
+        values[account, currency] += amount * rate.numerator // rate.denominator
+
+    for (account, unit), amount in books.totals([only] if only else None).items():
+        security = market.security(unit)
+        if not security or security.asset_class != AssetClass.FUTURE:
+            add(account, unit, amount)
+        if security and security.bond.coupon_ppm:
+            add(account, security.currency, accrued_amount(security, amount, today))
+    for (_, account, currency), amount in books.accruals.items():
+        add(account, currency, amount)
+    for action in books.actions.values():
+        instrument = market.instruments[action.instrument]
+        for account, qty in action.entitled.items():
+            add(account, instrument.currency, qty * per_unit(action, instrument))
+    return [
+        Valuation(
+            account,
+            today,
+            currency,
+            value,
+            *(books.flows.get((account, currency, inward), 0) for inward in (True, False)),
+        )
+        for (account, currency), value in sorted(values.items())
+        if only in {0, account}
+    ]
+
+
+def end_day(books: Books) -> None:
+    """Store today's values and prices."""
+    for row in valuations(books):
+        books.history.add(VALUATIONS, *row[:3], *map(str, row[3:]))
+    books.history.add(PRICES, books.head.date, json_text(prices(books)))
+    books.flows.drop(*books.flows)
+
+
+def time_weighted_return(days: Iterable[Valuation], start: str) -> Fraction | None:
+    """Link daily returns from `start` on; None if no day had capital.
+
+    Deposits count from the start of their day, withdrawals from its end.
+    """
+    growth, previous = None, 0
+    for day in days:
+        if day.date >= start and (capital := previous + day.inflow) > 0:
+            growth = (1 if growth is None else growth) * Fraction(day.value + day.outflow, capital)
+        previous = day.value
+    return None if growth is None else growth - 1

@@ -1,0 +1,141 @@
+"""Act on the books: send their commands, keep withdrawal holds, raise alarms and move time on."""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+import time
+from contextlib import suppress
+from copy import copy
+from typing import NamedTuple
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.client import (
+    InvalidRequestError,
+    OutcomeUnknownError,
+    OverloadedError,
+    RefusedError,
+    UnavailableError,
+    new_id,
+)
+from exchange.model.units import NS_PER_S
+from exchange.services.clearing import timetable
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
+from exchange.services.clearing.books.records import Effect
+from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.sender import Sender
+
+ROUND_MAX = 200
+HOLDS_AT_ONCE = 32
+RETRY_S = 1.0
+TICK_S = 30.0
+"""The least time between two clock records, in case this host's clock is ahead of the log's."""
+
+_ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED"})
+
+
+class _Work(NamedTuple):
+    effects: list[tuple[str, Effect]]
+    holds: list[tuple[int, str, int]]
+    alarms: dict[str, str]
+    date: str
+    due_ns: int
+
+
+def stale_holds(books: Books) -> list[tuple[int, str, int]]:
+    """Account, asset and new amount of each withdrawal hold that must change."""
+    pending = books.pending if books.rules.hold_unsettled else {}
+    found = []
+    for key in {*books.holds, *(key for key in pending if not key[1].startswith("#"))}:
+        current, manual = books.holds.get(key, (0, 0))
+        if (wanted := max(pending.get(key, 0), manual)) != current:
+            found.append((*key, wanted))
+    return found
+
+
+class Agent:
+    """Runs while this copy of the service holds the lease."""
+
+    def __init__(self, keeper: Bookkeeper) -> None:
+        self._keeper, self._ctx = keeper, keeper.ctx
+        self._verified_date = ""
+        self._next_tick = 0.0
+
+    async def run(self) -> None:
+        """Work whenever the books change or something falls due."""
+        while True:
+            self._keeper.changed.clear()
+            try:
+                pause_s = await self._round()
+                self._ctx.alarm("engine", "")
+            except (UnavailableError, OutcomeUnknownError, OverloadedError) as error:
+                self._ctx.alarm("engine", f"commands are waiting: {error.message}")
+                pause_s = RETRY_S
+            with suppress(TimeoutError):
+                async with asyncio.timeout(pause_s):
+                    await self._keeper.changed.wait()
+
+    async def _round(self) -> float:
+        keeper = self._keeper
+        work = await keeper.look(_work)
+        if work.effects or work.holds:
+            # The engine forgets request ids after a day. Only the log says what is still unsent.
+            await keeper.sync()
+            work = await keeper.look(_work)
+        for name, problem in work.alarms.items():
+            self._ctx.alarm(name, problem)
+        for start in range(0, len(work.holds), HOLDS_AT_ONCE):
+            await asyncio.gather(
+                *(self._hold(*h) for h in work.holds[start : start + HOLDS_AT_ONCE])
+            )
+        for key, effect in work.effects:
+            await self._send(key, effect)
+        if self._verified_date and self._verified_date != work.date:
+            await keeper.verify()
+        self._verified_date = work.date
+        pause_s = max(work.due_ns / NS_PER_S, self._next_tick) - time.time()
+        if pause_s <= 0:
+            await keeper.sync()
+            if await keeper.look(timetable.next_due_ns) == work.due_ns:
+                await keeper.submit(pb.ClearingCommandOutcome(request_id=new_id()))
+                self._next_tick = time.time() + TICK_S
+        return pause_s
+
+    async def _hold(self, account: int, asset: str, amount: int) -> None:
+        await self._ctx.client.set_withdrawal_hold(
+            asset=asset,
+            amount=text(amount),
+            request_id=HOLD_PREFIX + new_id()[-24:],
+            **owner(self._keeper.market, account),
+        )
+
+    async def _send(self, key: str, effect: Effect) -> None:
+        outcome = pb.ClearingCommandOutcome(request_id=new_id(), command_id=key)
+        sender = Sender(self._ctx, self._keeper.market, key, effect)
+        try:
+            await getattr(sender, effect.action)(**effect.arguments)
+            if effect.action == "rename":  # later commands need the new symbol
+                await self._keeper.sync()
+            if effect.action != "merge_indices":
+                return
+        except (RefusedError, InvalidRequestError) as error:
+            is_moot = error.reason in _ALREADY_DONE or effect.action == "close"
+            outcome.error = "" if is_moot and not effect.legs else error.message
+        except ValueError as error:  # a number beyond the range of its field
+            outcome.error = str(error)
+        await self._keeper.submit(outcome)
+
+
+def _work(books: Books) -> _Work:
+    ready = [(key, effect) for key, effect in books.effects.items() if not effect.error]
+    first = heapq.nsmallest(ROUND_MAX, ready, key=lambda item: item[1].number)
+    refused = len(books.effects) - len(ready)
+    overdue = sum(cover.is_overdue for cover in books.covers.values())
+    alarms = {
+        "refused": f"{refused} commands were refused: exctl clearing status" if refused else "",
+        "margin": f"{overdue} margin calls are overdue: exctl clearing margin" if overdue else "",
+    }
+    effects = [(key, copy(effect)) for key, effect in first]
+    return _Work(effects, stale_holds(books), alarms, books.head.date, timetable.next_due_ns(books))

@@ -1,0 +1,191 @@
+"""Answers that are read from the open books."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple, TypeVar
+
+from msgspec.structs import replace
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.gateway.translate.page_token import decode_page_token, encode_page_token
+from exchange.services.clearing import fields
+from exchange.services.clearing.agent import stale_holds
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.assets.bonds import accrued_amount
+from exchange.services.clearing.assets.corporate_actions import per_unit
+from exchange.services.clearing.books import views
+from exchange.services.clearing.books.history import Selection
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import Obligation
+from exchange.services.clearing.books.stored import json_text
+from exchange.services.clearing.calendars import settlement_date
+from exchange.services.clearing.risk import margin
+from exchange.services.clearing.settlement.iso20022 import instruction
+
+T = TypeVar("T")
+PAGE, PAGE_MAX = 1_000, 10_000
+_STATUSES = ("open", "closed", "provisional", "instructed", "failing")
+
+
+class Scope(NamedTuple):
+    """What a caller asked for and may see; 0 and None mean all."""
+
+    member: int = 0
+    account: int = 0
+    accounts: Sequence[int] | None = None
+
+
+def window(request: Any) -> tuple[int, int]:
+    """Where a page starts, and its size."""
+    if request.page_size > PAGE_MAX:
+        raise fields.invalid("page_size", f"{request.page_size} is above {PAGE_MAX:,}")
+    return decode_page_token(request.page_token), request.page_size or PAGE
+
+
+def page(request: Any, rows: Sequence[T]) -> tuple[Sequence[T], str]:
+    """A page by position, and the next token."""
+    start, size = window(request)
+    return rows[start : start + size], encode_page_token(start + size) if start + size < len(
+        rows
+    ) else ""
+
+
+def token_after(request: Any, rows: Sequence[Any]) -> str:
+    """The next token of a listing that is paged by id."""
+    return encode_page_token(rows[-1].id) if len(rows) == window(request)[1] else ""
+
+
+def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
+    """Totals and house accounts."""
+    refused = [f"{e.reason}: {e.error}" for e in books.effects.ordered() if e.error]
+    house = sorted(item for item in books.settled.items() if item[0][0] < 0)
+    return pb.GetClearingStatusResponse(
+        business_date=books.head.date,
+        last_trade_id=books.head.last_trade,
+        open_obligations=len(books.obligations),
+        fails=sum(one.status == "failing" for one in books.obligations.values()),
+        queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)),
+        refused_commands=refused[:PAGE],
+        house_balances=[views.balance(books.market, key, held, held) for key, held in house],
+    )
+
+
+def rules(books: Books, _request: object, scope: Scope) -> pb.GetClearingRulesResponse:
+    """The rules, without other brokers' commissions."""
+    name = books.market.members.get(scope.member)
+    visible = {key: terms for key, terms in books.rules.commissions.items() if name in {None, key}}
+    return pb.GetClearingRulesResponse(
+        rules_json=json_text(replace(books.rules, commissions=visible))
+    )
+
+
+def obligations(
+    books: Books, request: pb.ListObligationsRequest, scope: Scope
+) -> pb.ListObligationsResponse:
+    """Open or closed obligations."""
+    wanted = fields.word(request.status or "open", "status", _STATUSES)
+    day = fields.day(request.settlement_date, "settlement_date")
+    key = books.market.instrument(request.symbol).instrument_id if request.symbol else 0
+    after, size = window(request)
+
+    def matches(one: Obligation) -> bool:
+        return (
+            one.id > after
+            and scope.member in {0, one.member}
+            and (not scope.account or scope.account in one.parts)
+            and key in {0, one.instrument}
+            and day in {"", one.date}
+            and wanted in {"open", one.status}
+        )
+
+    if wanted != "closed":
+        rows = list(filter(matches, books.obligations.ordered()))[:size]
+    elif scope.account:
+        raise fields.invalid("account", "closed obligations are kept per member; list the trades")
+    else:
+        rows = books.history.obligations(
+            Selection(None, day, day, after, size), member=scope.member, instrument=key
+        )
+    return pb.ListObligationsResponse(
+        obligations=[views.obligation(books.market, one, scope.account) for one in rows],
+        next_page_token=token_after(request, rows),
+    )
+
+
+def instructions(
+    books: Books, request: Any, _scope: Scope
+) -> pb.ListSettlementInstructionsResponse:
+    """What is open at the external depository."""
+    if books.rules.depository != "external":
+        raise fields.refused("first run `exctl clearing configure depository=external`")
+    after, size = window(request)
+    rows = [one for one in books.obligations.ordered() if one.is_external and one.id > after][:size]
+    return pb.ListSettlementInstructionsResponse(
+        instructions=[pb.SettlementInstruction(id=o.id, xml=instruction(books, o)) for o in rows],
+        next_page_token=token_after(request, rows),
+    )
+
+
+def balances(books: Books, request: Any, scope: Scope) -> pb.ListSettledBalancesResponse:
+    """Settled and trade-date balances."""
+    rows, token = page(request, list(books.totals(scope.accounts).items()))
+    found = [views.balance(books.market, k, books.settled.get(k, 0), total) for k, total in rows]
+    return pb.ListSettledBalancesResponse(balances=found, next_page_token=token)
+
+
+def exposures(books: Books, request: Any, scope: Scope) -> pb.ListExposuresResponse:
+    """Exposure and margin."""
+    rows, token = page(request, list(margin.exposures(books, scope.member).items()))
+    return pb.ListExposuresResponse(
+        exposures=[margin.view(books, *row) for row in rows], next_page_token=token
+    )
+
+
+def actions(books: Books, request: Any, _scope: Scope) -> pb.ListCorporateActionsResponse:
+    """Corporate actions."""
+    rows, token = page(request, books.actions.ordered())
+    return pb.ListCorporateActionsResponse(actions=map(views.action, rows), next_page_token=token)
+
+
+def entitlements(books: Books, request: Any, scope: Scope) -> pb.ListEntitlementsResponse:
+    """Unpaid cash of corporate actions."""
+    owed = [
+        (action, account, qty)
+        for action in books.actions.ordered()
+        for account in scope.accounts or sorted(action.entitled)
+        if (qty := action.entitled.get(account))
+    ]
+    rows, token = page(request, owed)
+    response = pb.ListEntitlementsResponse(next_page_token=token)
+    for action, account, qty in rows:
+        share = books.market.instruments[action.instrument]
+        response.entitlements.add(
+            action_id=action.id,
+            symbol=share.symbol,
+            qty=text(qty, share.qty_decimals),
+            claim_qty=text(action.claims.get(account, 0), share.qty_decimals),
+            amount=text(books.rounded(share.currency, qty * per_unit(action, share))),
+            currency=share.currency,
+            pay_date=action.pay_date,
+            **views.owner(books.market, account),
+        )
+    return response
+
+
+def accrued(
+    books: Books, request: pb.GetAccruedInterestRequest, _scope: Scope
+) -> pb.GetAccruedInterestResponse:
+    """A bond's accrued interest."""
+    bond = books.market.instrument(request.symbol)
+    if not bond.bond.face_value:
+        raise fields.refused(f"{bond.symbol} has no bond terms")
+    day = fields.day(request.settlement_date, "settlement_date") or settlement_date(
+        books.rules, bond, books.head.date
+    )
+    exact = accrued_amount(bond, fields.number(request.qty or "1", "qty", bond.qty_decimals), day)
+    return pb.GetAccruedInterestResponse(
+        settlement_date=day,
+        amount=text(books.rounded(bond.currency, exact)),
+        currency=bond.currency,
+    )

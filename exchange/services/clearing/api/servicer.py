@@ -1,0 +1,248 @@
+"""ClearingService: decide whose data a call is about, and pass it on."""
+
+from __future__ import annotations
+
+import asyncio
+import tempfile
+from collections.abc import Callable
+from decimal import Decimal
+from functools import partial, partialmethod
+from pathlib import Path
+from typing import Any, TypeVar
+
+import sqlalchemy as sa
+from google.protobuf.text_format import MessageToString
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.errors import ClientFault, OperatorFault
+from exchange.gateway.call import Call
+from exchange.services.clearing import fields
+from exchange.services.clearing.accounts import statements
+from exchange.services.clearing.accounts.report import Report
+from exchange.services.clearing.api import listings
+from exchange.services.clearing.api.listings import Scope
+from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books import views
+from exchange.services.clearing.books.engine_balances import BREAKS_MAX
+from exchange.services.clearing.books.history import History, Selection
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.reconciliation import MemberFile
+from exchange.services.clearing.requests import fingerprint
+from exchange.services.clearing.settlement.iso20022 import read_advice
+from exchange.services.runtime import Permission, allows
+
+T = TypeVar("T")
+REPORTS_AT_ONCE = 2
+
+
+class Servicer:
+    """Every answer reflects all that the primary had acknowledged when the call arrived."""
+
+    def __init__(self, keeper: Bookkeeper) -> None:
+        self._keeper, self._ctx, self._market = keeper, keeper.ctx, keeper.market
+        self._reports = asyncio.Semaphore(REPORTS_AT_ONCE)
+
+    async def _read(self, answer: Callable[[Books, Any, Scope], T], request: Any, call: Call) -> T:
+        await self._keeper.sync()
+        return await self._keeper.look(
+            lambda books: answer(books, request, _scope(books, request, call))
+        )
+
+    async def _submit(self, request: Any, call: Call, rpc: str = "") -> Any:
+        rpc = rpc or request.DESCRIPTOR.name.removesuffix("Request")
+        request.request_id = _scoped_id(request, call)
+        request.DiscardUnknownFields()
+        summary = await self._keeper.submit(request)
+        self._ctx.audit("action", call.principal, rpc, MessageToString(request, as_one_line=True))
+        return getattr(pb, f"{rpc}Response")(summary=summary)
+
+    GetClearingStatus = partialmethod(_read, listings.status)
+    GetClearingRules = partialmethod(_read, listings.rules)
+    GetAccruedInterest = partialmethod(_read, listings.accrued)
+    ListObligations = partialmethod(_read, listings.obligations)
+    ListSettledBalances = partialmethod(_read, listings.balances)
+    ListSettlementInstructions = partialmethod(_read, listings.instructions)
+    ListExposures = partialmethod(_read, listings.exposures)
+    ListCorporateActions = partialmethod(_read, listings.actions)
+    ListEntitlements = partialmethod(_read, listings.entitlements)
+    SetClearingRules = RunSettlement = RetryClearingCommands = SetFinalPrice = _submit
+    BuyIn = CompensateFail = DeclareDefault = _submit
+    AnnounceCorporateAction = CancelCorporateAction = _submit
+
+    async def VerifyClearing(self, request: object, call: Call) -> pb.VerifyClearingResponse:
+        """Compare with the engine."""
+        return await self._keeper.verify()
+
+    async def SubmitDepositoryMessage(
+        self, request: pb.SubmitDepositoryMessageRequest, call: Call
+    ) -> Any:
+        """Apply a sese.024 or sese.025."""
+        advice = read_advice(request.content)
+        advice.request_id = request.request_id
+        return await self._submit(advice, call, "SubmitDepositoryMessage")
+
+    async def PostCollateral(self, request: pb.PostCollateralRequest, call: Call) -> Any:
+        """Move collateral. Cash that open orders reserve cannot be posted."""
+        key = _scoped_id(request, call)
+        await self._keeper.sync()
+        is_retry = await self._keeper.look(lambda books: books.history.request(key))
+        if request.member and fields.number(request.amount, "amount") > 0 and not is_retry:
+            balances = (await self._ctx.client.portfolios(request.member))[0].balances
+            free = next(
+                (b.withdrawable for b in balances if b.currency == request.currency.upper()), "0"
+            )
+            if Decimal(request.amount) > Decimal(free):
+                raise fields.refused(f"cannot post {request.amount}: {free} is withdrawable")
+        return await self._submit(request, call)
+
+    async def ExerciseOption(self, request: pb.ExerciseOptionRequest, call: Call) -> Any:
+        """Exercise or abandon the caller's options."""
+        request.member = _acting_member(request, call)
+        return await self._submit(request, call)
+
+    async def SelectTaxLots(self, request: pb.SelectTaxLotsRequest, call: Call) -> Any:
+        """Choose the caller's lots."""
+        request.member = _acting_member(request, call)
+        request.lot_ids[:] = [name.upper() for name in request.lot_ids]
+        if request.trade_id:
+            known = await self._report(request, call, lambda r: r.closable(request.trade_id))
+            if wrong := set(request.lot_ids) - known:
+                raise fields.invalid(
+                    "lot_ids", f"trade {request.trade_id} cannot close lot {min(wrong)!r}"
+                )
+        return await self._submit(request, call)
+
+    async def ListClearedTrades(self, request: Any, call: Call) -> pb.ListClearedTradesResponse:
+        """List confirmations."""
+        wanted = await self._read(_selection, request, call)
+        accounts = None if wanted.accounts is None else set(wanted.accounts)
+
+        def read(db: sa.Connection) -> pb.ListClearedTradesResponse:
+            rows = list(History(db).trades(wanted))
+            sides = [s for row in rows for s in views.confirmations(self._market, row, accounts)]
+            return pb.ListClearedTradesResponse(
+                trades=sides, next_page_token=listings.token_after(request, rows)
+            )
+
+        return await self._keeper.store.read(read)
+
+    async def ListClearingEntries(self, request: Any, call: Call) -> pb.ListClearingEntriesResponse:
+        """List the journal."""
+        wanted = await self._read(_selection, request, call)
+        rows = await self._keeper.store.read(
+            lambda db: list(History(db).entries(wanted, movements=True))
+        )
+        return pb.ListClearingEntriesResponse(
+            entries=[views.entry(self._market, row) for row in rows],
+            next_page_token=listings.token_after(request, rows),
+        )
+
+    async def ListTaxLots(
+        self, request: pb.ListTaxLotsRequest, call: Call
+    ) -> pb.ListTaxLotsResponse:
+        """List lots."""
+
+        def read(report: Report) -> pb.ListTaxLotsResponse:
+            lots, token = listings.page(request, report.lots(closed=request.closed))
+            return pb.ListTaxLotsResponse(lots=map(report.lot_view, lots), next_page_token=token)
+
+        return await self._report(request, call, read)
+
+    async def GetPerformance(self, request: Any, call: Call) -> pb.GetPerformanceResponse:
+        """Compute P&L and return."""
+        return pb.GetPerformanceResponse(
+            results=await self._report(request, call, Report.performance)
+        )
+
+    async def GetStatement(
+        self, request: pb.GetStatementRequest, call: Call
+    ) -> pb.GetStatementResponse:
+        """Render a document."""
+        form = fields.word(request.format or "pdf", "format", statements.ROWS_MAX)
+        return await self._report(
+            request,
+            call,
+            partial(statements.render, form=form, confirmations=request.confirmations),
+        )
+
+    async def ReconcileFile(
+        self, request: pb.ReconcileFileRequest, call: Call
+    ) -> pb.ReconcileFileResponse:
+        """Compare an uploaded file with what the caller may list."""
+        if request.decimal_mark not in {"", ".", ","}:
+            raise fields.invalid("decimal_mark", f"{request.decimal_mark!r} must be . or ,")
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "file")
+            await asyncio.to_thread(path.write_bytes, request.content)
+            try:
+                async with self._reports:
+                    file = await asyncio.to_thread(
+                        MemberFile, path, request.decimal_mark, request.sheet
+                    )
+                breaks = await file.breaks(
+                    lambda rpc, listing: getattr(self, rpc)(listing, call),
+                    request.member,
+                    request.account,
+                )
+            except OperatorFault as fault:
+                raise fields.invalid("content", str(fault).replace(f"{path}: ", "")) from None
+        return pb.ReconcileFileResponse(breaks=breaks[:BREAKS_MAX])
+
+    async def _report(self, request: Any, call: Call, work: Callable[[Report], T]) -> T:
+        request.member = request.member or call.principal.member
+
+        def read(db: sa.Connection) -> T:
+            report.history = History(db)
+            return work(report)
+
+        async with self._reports:
+            report = await self._read(_begin_report, request, call)
+            return await self._keeper.store.read(read)
+
+
+def _scoped_id(request: Any, call: Call) -> str:
+    if not request.request_id:
+        raise fields.invalid("request_id", "is required; use a new UUID")
+    return fingerprint(repr((call.principal.rights, request.request_id)).encode())
+
+
+def _acting_member(request: Any, call: Call) -> str:
+    if request.member not in {"", call.principal.member}:
+        raise ClientFault("NOT_YOURS", "a member can act only for itself; leave `member` empty")
+    return call.principal.member
+
+
+def _scope(books: Books, request: Any, call: Call) -> Scope:
+    member, account = getattr(request, "member", ""), getattr(request, "account", "")
+    if not allows(call.principal, Permission.VENUE_READ):
+        if member not in {"", call.principal.member}:
+            raise ClientFault("NOT_YOURS", "a member can read only its own data")
+    elif not (member or account):
+        return Scope()
+    member = member or call.principal.member
+    key = books.market.member(member)
+    if account:
+        only = books.market.account(member, account)
+        return Scope(key, only, [only])
+    return Scope(key, 0, list(books.market.accounts_of[key]))
+
+
+def _period(request: Any) -> tuple[str, str]:
+    start, end = (
+        fields.day(getattr(request, name, ""), name) for name in ("start_date", "end_date")
+    )
+    if end and end < start:
+        raise fields.invalid("end_date", f"{end} is before the start, {start}")
+    return start, end
+
+
+def _selection(_books: Books, request: Any, scope: Scope) -> Selection:
+    return Selection(
+        scope.accounts, *_period(request), *listings.window(request), request.newest_first
+    )
+
+
+def _begin_report(books: Books, request: Any, scope: Scope) -> Report:
+    if not scope.accounts:
+        raise fields.invalid("member", "name the member whose account to report")
+    return Report(books, scope.accounts[0], *_period(request))

@@ -1,0 +1,1 @@
+"""Corporate actions, and the lifecycles of options, futures and bonds."""

@@ -1,0 +1,85 @@
+"""Coupon schedules, day counts, accrued interest and coupon payments."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from calendar import monthrange
+from collections import Counter
+from datetime import date
+from fractions import Fraction
+from functools import lru_cache
+
+from exchange.model.enums import DayCount
+from exchange.model.instrument import BondTerms, Instrument
+from exchange.services.clearing.amounts import ONE
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.calendars import date_at
+from exchange.services.clearing.settlement.netting import open_in
+
+_MONTH_DAYS = 30
+
+
+def face_amount(bond: Instrument, qty: int) -> Fraction:
+    """The principal of a quantity, in cash units."""
+    return Fraction(qty * bond.bond.face_value * ONE, 10**bond.qty_decimals)
+
+
+def accrued_amount(bond: Instrument, qty: int, day: str) -> Fraction:
+    """Interest from the last coupon to a settlement date, unrounded."""
+    if not bond.bond.coupon_ppm:
+        return Fraction(0)
+    dates, when = _schedule(bond.bond, bond.expiry_ts_ns), date.fromisoformat(day)
+    index = bisect_right(dates, when)
+    if not 0 < index < len(dates):
+        return Fraction(0)
+    return face_amount(bond, qty) * _interest(bond.bond, dates[index - 1], dates[index], when)
+
+
+def pay_coupon(books: Books, bond: Instrument, *, final: bool = False) -> None:
+    """Pay today's coupon if there is one, or the one at maturity.
+
+    It goes to the holders by contract: a trade that settles on or after that day does not count.
+    """
+    if not bond.bond.coupon_ppm:
+        return
+    dates = _schedule(bond.bond, bond.expiry_ts_ns)
+    when = dates[-1] if final else date.fromisoformat(books.head.date)
+    if when not in (dates[1:] if final else dates[1:-1]):
+        return
+    rate = _interest(bond.bond, dates[dates.index(when) - 1], when, when)
+    entitled = Counter(books.holders(bond))
+    for one in open_in(books, bond):
+        if one.date >= when.isoformat():
+            entitled.subtract({account: qty for account, (qty, _) in one.parts.items()})
+    amounts = {account: face_amount(bond, qty) * rate for account, qty in entitled.items()}
+    books.pay("coupon", bond.symbol, bond.currency, amounts)
+
+
+@lru_cache(4096)
+def _schedule(terms: BondTerms, maturity_ns: int) -> list[date]:
+    """Unadjusted coupon dates, back from maturity to the last one at or before the issue."""
+    maturity = date.fromisoformat(date_at(maturity_ns))
+    is_month_end = maturity.day == monthrange(maturity.year, maturity.month)[1]
+    dates, months = [maturity], maturity.year * 12 + maturity.month - 1
+    while dates[-1].isoformat() > date_at(terms.issue_ts_ns):
+        months -= 12 // terms.coupons_per_year
+        year, month = months // 12, months % 12 + 1
+        last = monthrange(year, month)[1]
+        dates.append(date(year, month, last if is_month_end else min(maturity.day, last)))
+    return dates[::-1]
+
+
+def _interest(terms: BondTerms, previous: date, following: date, end: date) -> Fraction:
+    """Interest per unit of principal, from the start of a coupon period up to `end`."""
+    start = max(previous, date.fromisoformat(date_at(terms.issue_ts_ns)))
+    days, year = (end - start).days, 360
+    if terms.day_count == DayCount.ACT_ACT:
+        year = (following - previous).days * terms.coupons_per_year
+    elif terms.day_count == DayCount.ACT_365:
+        year = 365
+    elif terms.day_count != DayCount.ACT_360:
+        first = min(start.day, _MONTH_DAYS)
+        is_capped = first == _MONTH_DAYS or terms.day_count == DayCount.THIRTY_E_360
+        last = min(end.day, _MONTH_DAYS) if is_capped else end.day
+        days = (12 * (end.year - start.year) + end.month - start.month) * _MONTH_DAYS + last - first
+    return Fraction(max(days, 0) * terms.coupon_ppm, year * 1_000_000)

@@ -1,0 +1,167 @@
+"""Carry corporate actions through their ex, record and pay dates.
+
+announced -> processing (waits for the engine) -> ex (cash is owed) -> completed
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+from exchange.model.enums import InstrumentStatus, Phase
+from exchange.model.instrument import Instrument
+from exchange.services.clearing.accounts.lots import note_conversion, note_fraction
+from exchange.services.clearing.amounts import unit_of
+from exchange.services.clearing.assets import expiry, options
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import Action, Leg
+from exchange.services.clearing.settlement.netting import transform
+
+
+def advance(books: Books) -> None:
+    """Apply the ex-dates and pay dates that have come, one action per instrument at a time."""
+    today = books.head.date
+    for action in books.actions.ordered():
+        instrument = books.market.instruments[action.instrument]
+        if action.status == "announced" and action.ex_date <= today and not _is_busy(books, action):
+            _go_ex(books, books.actions.put(action.id, action), instrument)
+        if action.status == "ex" and action.pay_date <= today:
+            amounts = {a: qty * per_unit(action, instrument) for a, qty in action.entitled.items()}
+            kind = "merger" if action.kind == "merger" else "dividend"
+            books.pay(kind, _label(action), instrument.currency, amounts)
+            action.status, action.entitled, action.claims = "completed", {}, {}
+            books.actions.put(action.id, action)
+
+
+def record_holders(books: Books) -> None:
+    """At the end of a record date, note the entitlements that settled holdings do not cover."""
+    for action in books.actions.ordered():
+        if (
+            action.status == "ex"
+            and action.record_date == books.head.date
+            and action.kind != "merger"
+        ):
+            unit = f"#{action.instrument}"
+            books.actions.put(action.id, action).claims = {
+                account: qty - books.settled.get((account, unit), 0)
+                for account, qty in action.entitled.items()
+            }
+
+
+def per_unit(action: Action, instrument: Instrument) -> Fraction:
+    """The action's cash per base unit."""
+    return Fraction(action.amount, 10**instrument.qty_decimals)
+
+
+def finish(
+    books: Books, instrument: Instrument, *kinds: str, status: str = "completed"
+) -> Action | None:
+    """End the instrument's action that waits for the engine, if it is of one of these kinds."""
+    for action in books.actions.ordered():
+        waits = action.instrument == instrument.instrument_id and action.status == "processing"
+        if waits and action.kind in kinds:
+            books.actions.put(action.id, action).status = status
+            return action
+    return None
+
+
+def on_split(books: Books, instrument: Instrument, ratio: Fraction) -> None:
+    """Follow a split in the engine, whoever ordered it. The engine adjusts the positions."""
+    unit = unit_of(instrument)
+    for account in books.holders(instrument):
+        note_conversion(books, account, (unit, unit), ratio)
+    transform(books, instrument, instrument, ratio)
+    for option in options.written_on(books, instrument):
+        options.adjust(books, option, instrument, ratio)
+    finish(books, instrument, "split", "stock_dividend")
+
+
+def on_retired(books: Books, target: Instrument) -> None:
+    """Carry out a merger, now that its target can no longer trade."""
+    action = finish(books, target, "merger")
+    if action is None:
+        return
+    market, holders, currency = books.market, books.holders(target), target.currency
+    acquirer = market.instruments[action.acquirer or action.instrument]
+    ratio = Fraction(*action.ratio) * Fraction(10**acquirer.qty_decimals, 10**target.qty_decimals)
+    cash, share_value = per_unit(action, target), market.unit_value(acquirer)
+    deal = cash + ratio * share_value
+    price = max(round(deal / target.cash_scale), 1)
+    old, new = units = unit_of(target), unit_of(acquirer)
+    legs, in_lieu = [], {}
+    for account, qty in holders.items():
+        shares = int(qty * ratio)
+        legs += [Leg(account, old, -qty, price), Leg(account, new, shares, market.mark(acquirer))]
+        in_lieu[account] = (qty * ratio - shares) * share_value
+        note_conversion(
+            books, account, units, ratio, (cash / deal, books.rounded(currency, qty * cash))
+        )
+        note_fraction(books, account, new, books.rounded(currency, in_lieu[account]))
+    books.post("merger", _label(action), legs, at_cost=False)
+    books.pay("cash in lieu", _label(action), currency, in_lieu)
+    transform(books, target, acquirer, ratio)
+    market.marks.put(target.instrument_id, price)
+    for option in options.written_on(books, target):
+        if ratio:
+            options.adjust(books, option, acquirer, Fraction(*action.ratio) * deal / (deal - cash))
+        else:
+            expiry.expire(books, option)
+    if cash:
+        action.status, action.entitled = "ex", holders
+
+
+def _label(action: Action) -> str:
+    return f"{action.symbol}, action {action.id}"
+
+
+def _is_busy(books: Books, action: Action) -> bool:
+    """Whether the engine has yet to apply a change to the instrument or its options."""
+    named = (
+        e.arguments.get(name)
+        for e in books.effects.values()
+        for name in ("instrument", "underlying")
+    )
+    return action.instrument in named
+
+
+def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
+    key, reason = action.instrument, f"{action.kind} of {_label(action)}"
+    parties = instrument, books.market.instruments[action.acquirer or key]
+    action.status = "processing"
+    if any(one.status == InstrumentStatus.RETIRED for one in parties):
+        action.status = "canceled"
+    elif action.kind == "symbol_change":
+        books.command("rename", reason, instrument=key, symbol=action.new_symbol)
+    elif action.kind == "merger":
+        books.command(
+            "merge_indices", reason, instrument=key, acquirer=action.acquirer, ratio=action.ratio
+        )
+        books.command("retire", reason, instrument=key, price=0)
+    elif action.amount:
+        _detach_dividend(books, action, instrument, reason)
+    else:
+        ratio = Fraction(*action.ratio) + (action.kind == "stock_dividend")
+        is_trading = books.market.phases.get(key) == Phase.CONTINUOUS
+        if is_trading:
+            books.command("close", reason, instrument=key)
+        books.command("split", reason, instrument=key, ratio=ratio.as_integer_ratio())
+        if is_trading:
+            books.command("reopen", reason, instrument=key)
+
+
+def _detach_dividend(books: Books, action: Action, instrument: Instrument, reason: str) -> None:
+    key, tick, mark = action.instrument, instrument.tick_size, books.market.mark(instrument)
+    action.status, action.entitled = "ex", books.holders(instrument)
+    action.last_cum_trade = books.head.last_trade
+    books.command("cancel_orders", reason, instrument=key)
+    after = mark - per_unit(action, instrument) / instrument.cash_scale
+    if after < tick:
+        return
+    books.command(
+        "adjust_history", reason, instrument=key, factor=(after / mark).as_integer_ratio()
+    )
+    books.command(
+        "reprice", reason, instrument=key, price=books.market.marks.put(key, after // tick * tick)
+    )
+    if action.kind == "special_dividend":
+        for option in options.written_on(books, instrument):
+            options.adjust(books, option, instrument, mark / after)

@@ -1,0 +1,54 @@
+"""The end of options, futures and bonds."""
+
+from __future__ import annotations
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.model.enums import AssetClass
+from exchange.model.instrument import Instrument
+from exchange.model.units import NS_PER_S
+from exchange.services.clearing import fields
+from exchange.services.clearing.assets import bonds, options
+from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.settlement.fails import purchase
+from exchange.services.clearing.settlement.netting import open_in, settle
+
+
+def due_times(books: Books) -> dict[int, int]:
+    """When each live instrument is finally settled."""
+    delay_ns = books.rules.expiry_delay_minutes * 60 * NS_PER_S
+    return {key: expiry_ns + delay_ns for key, expiry_ns in books.expiries.items()}
+
+
+def expire(books: Books, instrument: Instrument) -> None:
+    """Make the last payments and retire the instrument, upon which the engine settles a future."""
+    key, price = instrument.instrument_id, 0
+    books.expiries.drop(key)
+    if instrument.option.underlying_id:
+        options.expire(books, instrument)
+    elif instrument.bond.face_value:
+        bonds.pay_coupon(books, instrument, final=True)
+        for one in open_in(books, instrument):
+            settle(books, one)
+        returned = {account: -qty for account, qty in books.holders(instrument).items()}
+        par = 100 * 10**instrument.price_decimals
+        books.post("redemption", instrument.symbol, purchase(instrument, returned, par))
+    elif instrument.asset_class == AssetClass.FUTURE:
+        price = books.final_prices.get(key, 0)
+    books.command("retire", f"expiry of {instrument.symbol}", instrument=key, price=price)
+
+
+def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
+    """Check a final settlement price."""
+    contract = books.market.instrument(request.symbol)
+    if contract.instrument_id not in books.expiries or contract.asset_class == AssetClass.BOND:
+        raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
+    priced = books.market.instruments.get(contract.option.underlying_id, contract)
+    price = fields.price(request.price, priced)
+    if priced is contract and price % contract.tick_size:
+        raise fields.invalid("price", f"{request.price} is not a multiple of the tick size")
+
+    def apply() -> str:
+        books.final_prices.put(contract.instrument_id, price)
+        return f"{contract.symbol} will settle with {priced.symbol} at {request.price}"
+
+    return apply

@@ -1,0 +1,1 @@
+"""The books: open state in memory, history in SQL."""

@@ -1,0 +1,125 @@
+"""Finished records: buffered writes, and the queries that read them back."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.services.clearing.books import tables
+from exchange.services.clearing.books.records import Entry, Obligation, TradeRow, Valuation
+from exchange.services.clearing.books.tables import (
+    CLOSED,
+    JOURNAL,
+    PRICES,
+    REQUESTS,
+    TRADES,
+    VALUATIONS,
+)
+
+_CASH = TradeRow._fields.index("value")
+
+
+class Selection(NamedTuple):
+    """Which rows to read. `accounts` None = all; `after` is an id; dates are inclusive."""
+
+    accounts: Sequence[int] | None = None
+    start: str = ""
+    end: str = ""
+    after: int = 0
+    limit: int | None = None
+    newest_first: bool = False
+
+
+class History:
+    """The history tables within one transaction."""
+
+    def __init__(self, db: sa.Connection) -> None:
+        self.db = db
+        self._added: defaultdict[sa.TableClause, list[tuple[Any, ...]]] = defaultdict(list)
+
+    def add(self, table: sa.TableClause, *row: Any) -> None:
+        """Queue a row."""
+        self._added[table].append(row)
+
+    def add_trade(self, trade: TradeRow) -> None:
+        """Queue a trade."""
+        self._added[TRADES].append((*trade[:_CASH], *map(str, trade[_CASH:])))
+
+    def replace_trade(self, trade: TradeRow) -> None:
+        """Store a bust or correction."""
+        self._execute(TRADES.delete().where(TRADES.c.id == trade.id))
+        self.add_trade(trade)
+
+    def flush(self) -> None:
+        """Write the queued rows."""
+        while self._added:
+            tables.insert(self.db, *self._added.popitem())
+
+    def trade(self, trade_id: int) -> TradeRow | None:
+        """One trade."""
+        found = list(self.trades(Selection(after=_id(trade_id) - 1, limit=1)))
+        return found[0] if found and found[0].id == trade_id else None
+
+    def trades(self, selection: Selection) -> Iterator[TradeRow]:
+        """Trades by id."""
+        for row in self._select(TRADES, selection, "buyer", "seller"):
+            yield TradeRow._make((*row[:_CASH], *map(int, row[_CASH:])))
+
+    def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
+        """Journal rows by id; with `movements`, only those that change a balance."""
+        only = [JOURNAL.c.amount != "0"] if movements else []
+        for *head, amount, value in self._select(JOURNAL, selection, "account", only=only):
+            yield Entry._make((*head, int(amount), value and int(value)))
+
+    def obligations(self, selection: Selection, **equal: int) -> list[Obligation]:
+        """Closed obligations by id. Filters of 0 are ignored."""
+        only = [CLOSED.c[name] == _id(value) for name, value in equal.items() if value]
+        rows = self._select(CLOSED, selection, only=only)
+        return [msgspec.json.decode(row.body, type=Obligation) for row in rows]
+
+    def valuations(self, account: int) -> list[Valuation]:
+        """An account's valuations by date."""
+        rows = self._execute(VALUATIONS.select().where(VALUATIONS.c.account == account))
+        return sorted(Valuation._make((*row[:3], *map(int, row[3:]))) for row in rows)
+
+    def prices(self, day: str) -> dict[str, tuple[int, int]]:
+        """The value of each unit at the end of a day, as a ratio."""
+        body = self._execute(sa.select(PRICES.c.body).where(PRICES.c.date == day)).scalar()
+        return msgspec.json.decode(body or "{}", type=dict[str, tuple[int, int]])
+
+    def request(self, request_id: str) -> sa.Row[Any] | None:
+        """The outcome of a request that has been applied."""
+        return self._execute(REQUESTS.select().where(REQUESTS.c.id == request_id)).first()
+
+    def _execute(self, statement: sa.Executable) -> sa.CursorResult[Any]:
+        self.flush()
+        return self.db.execute(statement)
+
+    def _select(
+        self, table: sa.TableClause, wanted: Selection, *owners: str, only: Sequence[Any] = ()
+    ) -> sa.CursorResult[Any]:
+        query, key = table.select().where(*only), table.c.id
+        if wanted.after:
+            after = _id(wanted.after)
+            query = query.where(key < after if wanted.newest_first else key > after)
+        if wanted.start or wanted.end:
+            query = query.where(table.c.date.between(wanted.start, wanted.end or "9999"))
+        order = sa.desc("id") if wanted.newest_first else sa.asc("id")
+        if wanted.accounts is None:
+            return self._execute(query.order_by(order).limit(wanted.limit))
+        ids = sa.bindparam("ids", list(wanted.accounts), expanding=True, literal_execute=True)
+        # One ordered index scan per owner column; with OR, every page would sort all matches.
+        scans = [
+            query.where(table.c[name].in_(ids)).order_by(order).limit(wanted.limit)
+            for name in owners
+        ]
+        both = sa.union(*(scan.subquery().select() for scan in scans))
+        return self._execute(both.order_by(order).limit(wanted.limit))
+
+
+def _id(number: int) -> int:
+    return min(number, 2**63 - 1)

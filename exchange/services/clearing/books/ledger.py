@@ -1,0 +1,192 @@
+"""Settled balances, and the postings that change them.
+
+For every account and unit: settled + pending = the engine's balance + transfers not yet applied.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from fractions import Fraction
+from typing import Any
+
+import sqlalchemy as sa
+
+from exchange.model.instrument import Instrument
+from exchange.model.transfer import LEGS_MAX
+from exchange.services.clearing.amounts import ONE, unit_of, unit_size
+from exchange.services.clearing.books.history import History
+from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.records import (
+    Action,
+    Cover,
+    Effect,
+    Head,
+    House,
+    Leg,
+    Obligation,
+)
+from exchange.services.clearing.books.stored import Stored, json_text
+from exchange.services.clearing.books.tables import JOURNAL, NOTICES
+from exchange.services.clearing.rules import Rules
+
+Plan = Callable[[], str]
+"""Applies a request that has passed its checks, and returns a summary."""
+
+HOLD_PREFIX = "clr-hold-"
+"""Starts the request id of a withdrawal hold that this service sets."""
+
+FLOWS = frozenset({"deposit", "withdrawal", "collateral"})
+"""Journal kinds that are not investment results."""
+
+
+class Books:
+    """All open state. It is a function of the log, and only the store's writer thread changes it.
+
+    Attributes:
+        pending: the sum of open obligations by account and unit.
+        netting: the obligation that takes further trades, by its key.
+        accruals: charges not yet posted, by kind, account and currency.
+        holds: the engine's withdrawal hold, and the one that an operator last set.
+        expiries: when each live contract or bond expires.
+        defaulted: the next step of each default, and the successor's account.
+        channels: where each member's notices go.
+    """
+
+    def __init__(self, db: sa.Connection, channels: Mapping[str, Sequence[str]]) -> None:
+        self.history, self.market, self.channels = History(db), Market(db), channels
+        self.now_ns = 0
+        self._heads = Stored(db, "head", int, Head)
+        self.head = self._heads.get(0, Head())
+        self.settled = Stored(db, "settled", tuple[int, str], int)
+        self.obligations = Stored(db, "obligation", int, Obligation)
+        self.effects = Stored(db, "effect", str, Effect)
+        self.causes = Stored(db, "cause", str, int)
+        self.actions = Stored(db, "action", int, Action)
+        self.covers = Stored(db, "cover", tuple[int, str], Cover)
+        self.defaulted = Stored(db, "defaulted", int, tuple[str, int])
+        self.accruals = Stored(db, "accrual", tuple[str, int, str], int)
+        self.volumes = Stored(db, "volume", tuple[int, str], int)
+        self.tiers = Stored(db, "tier", int, int)
+        self.flows = Stored(db, "flow", tuple[int, str, bool], int)
+        self.holds = Stored(db, "hold", tuple[int, str], tuple[int, int])
+        self.expiries = Stored(db, "expiry", int, int)
+        self.final_prices = Stored(db, "final_price", int, int)
+        self.abandoned = Stored(db, "abandoned", tuple[int, int], int)
+        self.pending: defaultdict[tuple[int, str], int] = defaultdict(int)
+        self.netting = {o.key: o for o in self.obligations.values() if not o.is_external}
+        for obligation in self.obligations.values():
+            instrument = self.market.instruments[obligation.instrument]
+            for account, (qty, amount) in obligation.parts.items():
+                self.pending[account, unit_of(instrument)] += qty * unit_size(instrument)
+                self.pending[account, instrument.currency] += amount
+
+    @property
+    def rules(self) -> Rules:
+        """The rules in force."""
+        return self.head.rules
+
+    def save(self) -> None:
+        """Write all changes in the current transaction."""
+        self._heads.put(0, self.head)
+        self.history.flush()
+        for part in (*vars(self).values(), *vars(self.market).values()):
+            if isinstance(part, Stored):
+                part.save(self.history.db)
+
+    def total(self, account: int, unit: str) -> int:
+        """A trade-date balance."""
+        return self.settled.get((account, unit), 0) + self.pending.get((account, unit), 0)
+
+    def totals(self, accounts: Sequence[int] | None = None) -> dict[tuple[int, str], int]:
+        """The trade-date balances of members' accounts where anything is settled or pending."""
+        keys = {*self.settled, *(key for key, amount in self.pending.items() if amount)}
+        wanted = set(accounts or self.market.accounts)
+        return {key: self.total(*key) for key in sorted(k for k in keys if k[0] in wanted)}
+
+    def holders(self, instrument: Instrument) -> dict[int, int]:
+        """Trade-date positions by account."""
+        unit, size = unit_of(instrument), unit_size(instrument)
+        held = {key: self.total(key, unit) // size for key in sorted(self.market.accounts)}
+        return {account: qty for account, qty in held.items() if qty}
+
+    def minor_unit(self, currency: str) -> int:
+        """The smallest payment."""
+        return ONE // int(10 ** self.rules.decimals_of(currency))
+
+    def rounded(self, currency: str, amount: Fraction | int) -> int:
+        """Round to the minor unit, half to even."""
+        step = self.minor_unit(currency)
+        return round(Fraction(amount, step)) * step
+
+    def record(self, kind: str, detail: str, leg: Leg, value: int | None = None) -> None:
+        """Change a settled balance and write its journal row."""
+        account, unit, amount, _ = leg
+        self.settled.add((account, unit), amount)
+        if kind in FLOWS and account > 0:
+            currency, rate = self.market.rate(unit)
+            flow = round(amount * rate) or value or 0
+            self.flows.add((account, currency, amount > 0), abs(flow))
+        head = self.head
+        head.last_entry += 1
+        place = head.last_entry, head.last_trade, head.date, int(account)
+        numbers = str(amount), None if value is None else str(value)
+        self.history.add(JOURNAL, *place, kind, unit, detail.replace("\0", " "), *numbers)
+
+    def post(
+        self,
+        kind: str,
+        detail: str,
+        legs: Iterable[Leg],
+        against: House = House.ISSUERS,
+        *,
+        at_cost: bool = True,
+    ) -> None:
+        """Book legs here and in the engine. A house account takes what does not sum to zero.
+
+        Without `at_cost` the tax lots ignore them.
+        """
+        legs = [leg for leg in legs if leg.amount]
+        rest: Counter[str] = Counter()
+        for leg in legs:
+            rest[leg.unit] -= leg.amount
+            self.record(kind, detail, leg, self.market.cost(*leg[1:]) if at_cost else None)
+        for unit, amount in rest.items():
+            if amount:
+                self.record(kind, detail, Leg(against, unit, amount))
+        self.transfer(f"{kind} {detail}", [leg for leg in legs if leg.account > 0])
+
+    def pay(
+        self,
+        kind: str,
+        detail: str,
+        currency: str,
+        exact: Mapping[int, Fraction | int],
+        payer: House = House.ISSUERS,
+    ) -> None:
+        """Pay accounts rounded amounts. The payer bears the exact sum, ROUNDING the residue."""
+        legs = [Leg(key, currency, self.rounded(currency, exact[key])) for key in sorted(exact)]
+        residue = round(sum(exact.values())) - sum(leg.amount for leg in legs)
+        self.post(kind, detail, [*legs, Leg(House.ROUNDING, currency, residue)], payer)
+
+    def transfer(self, reason: str, legs: list[Leg]) -> None:
+        """Queue legs for the engine that the books already show."""
+        step = LEGS_MAX // 2  # each may need a balancing leg
+        for start in range(0, len(legs), step):
+            self.command("transfer", reason).legs = legs[start : start + step]
+
+    def command(self, action: str, reason: str, **arguments: Any) -> Effect:
+        """Queue an engine command. Its id follows from its cause, so a replay recognises it."""
+        cause = f"{self.head.date} {action} {reason}"
+        self.causes.add(cause, 1)
+        digest = hashlib.sha256(f"{cause} {self.causes[cause]}".encode()).hexdigest()
+        self.head.last_effect += 1
+        effect = Effect(self.head.last_effect, action, reason, arguments)
+        return self.effects.put(f"clr-{digest[:24]}", effect)
+
+    def notify(self, member: int, kind: str, data: Mapping[str, object]) -> None:
+        """Queue a notice on each of a member's channels."""
+        for channel in self.channels.get(self.market.members[member], ()):
+            body = json_text({"type": kind, "data": data})
+            self.history.add(NOTICES, channel, hashlib.sha256(body.encode()).hexdigest()[:32], body)

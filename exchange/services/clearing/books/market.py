@@ -1,0 +1,110 @@
+"""Reference data and prices as of the event that the books have reached."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+import sqlalchemy as sa
+
+from exchange.gateway.translate.named import unknown, unknown_instrument
+from exchange.model.instrument import Account, Instrument
+from exchange.services.clearing.amounts import text, value_at
+from exchange.services.clearing.books.stored import Stored
+
+
+class Market:
+    """Instruments, members, accounts and marks. Lookups by name raise ClientFault."""
+
+    def __init__(self, db: sa.Connection) -> None:
+        self.instruments = Stored(db, "instrument", int, Instrument)
+        self.phases = Stored(db, "phase", int, int)
+        self.marks = Stored(db, "mark", int, int)
+        self.members = Stored(db, "member", int, str)
+        self.accounts = Stored(db, "account", int, Account)
+        self.account_types = Stored(db, "account_type", int, int)
+        self.accounts_of: dict[int, list[int]] = {}
+        self.pairs: dict[str, int] = {}
+        for account in self.accounts.ordered():
+            self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
+        for instrument in self.instruments.ordered():
+            self._index(instrument)
+
+    def put_account(self, account: Account) -> None:
+        """Add or update an account."""
+        if account.account_id not in self.accounts:
+            self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
+        self.accounts.put(account.account_id, account)
+
+    def put_instrument(self, instrument: Instrument) -> None:
+        """Add or update an instrument. A new reference price becomes its mark."""
+        key, price = instrument.instrument_id, instrument.reference_price
+        if price and (
+            key not in self.instruments or price != self.instruments[key].reference_price
+        ):
+            self.marks.put(key, price)
+        self._index(self.instruments.put(key, instrument))
+
+    def _index(self, instrument: Instrument) -> None:
+        if coin := instrument.base_asset:
+            key = instrument.instrument_id
+            self.pairs[coin] = min(self.pairs.get(coin, key), key)
+
+    def instrument(self, symbol: str) -> Instrument:
+        """The instrument with a symbol, in any case."""
+        for instrument in self.instruments.values():
+            if instrument.symbol == symbol.upper():
+                return instrument
+        raise unknown_instrument(symbol)
+
+    def member(self, name: str) -> int:
+        """The id of a member."""
+        for key, known in self.members.items():
+            if known == name:
+                return key
+        raise unknown("UNKNOWN_MEMBER", "member", name, "member")
+
+    def account(self, member: str, name: str = "") -> int:
+        """The id of a member's account; "" = its first."""
+        for key in self.accounts_of[self.member(member)]:
+            if name in {"", self.accounts[key].name}:
+                return key
+        raise unknown("UNKNOWN_ACCOUNT", "account", name, "account")
+
+    def security(self, unit: str) -> Instrument | None:
+        """The instrument that a unit names; None for cash and coins."""
+        return self.instruments[int(unit[1:])] if unit.startswith("#") else None
+
+    def mark(self, instrument: Instrument) -> int:
+        """The latest trade, closing or reference price; without any, a displayed price of 0."""
+        return self.marks.get(instrument.instrument_id, instrument.price_offset)
+
+    def unit_value(self, instrument: Instrument) -> int:
+        """The cash value of one base unit at the mark."""
+        return value_at(instrument, self.mark(instrument))
+
+    def rate(self, unit: str) -> tuple[str, Fraction]:
+        """A unit's reporting currency and value in it. A coin is valued by its oldest pair."""
+        rate, seen = Fraction(1), set()
+        if instrument := self.security(unit):
+            unit, rate = instrument.currency, Fraction(self.unit_value(instrument))
+        while unit in self.pairs and unit not in seen:
+            seen.add(unit)
+            pair = self.instruments[self.pairs[unit]]
+            unit, rate = pair.currency, rate * Fraction(self.unit_value(pair), pair.base_scale)
+        return unit, rate
+
+    def cost(self, unit: str, amount: int, price: int = 0) -> int | None:
+        """A security at `price` or a coin at its mark, in the reporting currency; None for cash."""
+        if instrument := self.security(unit):
+            return round(amount * value_at(instrument, price) * self.rate(instrument.currency)[1])
+        return round(amount * self.rate(unit)[1]) if unit in self.pairs else None
+
+    def name(self, unit: str) -> str:
+        """A unit's symbol or currency code."""
+        instrument = self.security(unit)
+        return instrument.symbol if instrument else unit
+
+    def text(self, unit: str, amount: int) -> str:
+        """An amount in displayed units."""
+        instrument = self.security(unit)
+        return text(amount, instrument.qty_decimals) if instrument else text(amount)

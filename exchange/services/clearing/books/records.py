@@ -1,0 +1,180 @@
+"""The records of the books. They are stored by field name, so a new field needs a default."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Any, NamedTuple
+
+import msgspec
+
+from exchange.services.clearing.rules import Rules
+
+
+class House(IntEnum):
+    """The clearing house's own accounts. To the engine they are the outside world."""
+
+    ISSUERS = -1
+    ROUNDING = -2
+    PENALTIES = -3
+    TREASURY = -4
+    MARGIN = -5
+    DEFAULT_FUND = -6
+    CAPITAL = -7
+    DEPOSITORY = -8
+
+
+class Head(msgspec.Struct):
+    """The business date, rules and counters."""
+
+    date: str = ""
+    rules: Rules = Rules()
+    last_trade: int = 0
+    last_obligation: int = 0
+    last_entry: int = 0
+    last_effect: int = 0
+
+
+class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
+    """A member's net position towards the clearing house. Positive values are received.
+
+    Attributes:
+        parts: the open quantity and amount of each account.
+        references: of the depository's confirmations so far.
+    """
+
+    id: int
+    member: int
+    instrument: int
+    date: str
+    status: str = "provisional"
+    parts: dict[int, tuple[int, int]] = {}
+    settled_qty: int = 0
+    settled_amount: int = 0
+    age: int = 0
+    reason: str = ""
+    is_external: bool = False
+    references: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> tuple[int, int, str]:
+        """What it is netted by."""
+        return self.member, self.instrument, self.date
+
+    @property
+    def qty(self) -> int:
+        """The open quantity."""
+        return sum(qty for qty, _ in self.parts.values())
+
+    @property
+    def amount(self) -> int:
+        """The open amount."""
+        return sum(amount for _, amount in self.parts.values())
+
+
+class Leg(NamedTuple):
+    """One movement. `price` is what a security costs its receiver, in price units."""
+
+    account: int
+    unit: str
+    amount: int
+    price: int = 0
+
+
+class Effect(msgspec.Struct):
+    """A command that the engine has yet to apply. `action` names a method of `Sender`."""
+
+    number: int
+    action: str
+    reason: str
+    arguments: dict[str, Any] = {}
+    legs: list[Leg] = []
+    attempt: int = 0
+    error: str = ""
+
+
+class Action(msgspec.Struct):
+    """A corporate action.
+
+    Attributes:
+        amount: cash per displayed share.
+        entitled: the quantity on which each account is still to be paid.
+        claims: the part of it that was unsettled on the record date.
+    """
+
+    id: int
+    kind: str
+    instrument: int
+    symbol: str
+    announcement_date: str
+    ex_date: str
+    record_date: str
+    pay_date: str
+    amount: int = 0
+    ratio: tuple[int, int] = (0, 1)
+    new_symbol: str = ""
+    acquirer: int = 0
+    status: str = "announced"
+    last_cum_trade: int = 0
+    entitled: dict[int, int] = {}
+    claims: dict[int, int] = {}
+
+
+class Cover(msgspec.Struct):
+    """What a member has posted in one currency, and its open margin call."""
+
+    margin: int = 0
+    default_fund: int = 0
+    call: int = 0
+    deadline_ns: int = 0
+    is_overdue: bool = False
+
+
+class TradeRow(NamedTuple):
+    """A cleared trade. `worth` is its value in the reporting currency, where coins are involved."""
+
+    id: int
+    ts_ns: int
+    date: str
+    settlement_date: str
+    is_deferred: int
+    status: str
+    instrument: int
+    buyer: int
+    seller: int
+    price: int
+    qty: int
+    value: int
+    accrued: int
+    buy_fee: int
+    sell_fee: int
+    buy_commission: int
+    sell_commission: int
+    worth: int
+
+
+class Entry(NamedTuple):
+    """A journal row. With an amount of 0 it only instructs the tax lots.
+
+    `value` is the signed cost of the amount; None leaves the lots alone.
+    """
+
+    id: int
+    after_trade: int
+    date: str
+    account: int
+    kind: str
+    unit: str
+    detail: str
+    amount: int
+    value: int | None
+
+
+class Valuation(NamedTuple):
+    """An account's value at the end of a day, and that day's deposits and withdrawals."""
+
+    account: int
+    date: str
+    currency: str
+    value: int
+    inflow: int
+    outflow: int

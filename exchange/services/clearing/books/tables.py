@@ -1,0 +1,87 @@
+"""The SQL schema. Cash amounts exceed 64 bits, so they are decimal text."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import sqlalchemy as sa
+
+from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
+
+if TYPE_CHECKING:
+    from alembic.operations import Operations
+
+
+def _table(name: str, *columns: str) -> sa.TableClause:
+    return sa.table(f"clearing_{name}", *map(sa.column, columns))
+
+
+STATE = _table("state", "kind", "key", "body")
+TRADES = _table("trades", *TradeRow._fields)
+JOURNAL = _table("journal", *Entry._fields)
+VALUATIONS = _table("valuations", *Valuation._fields)
+PRICES = _table("prices", "date", "body")
+CLOSED = _table("closed_obligations", "id", "member", "instrument", "date", "body")
+REQUESTS = _table("requests", "id", "fingerprint", "reason", "message")
+NOTICES = _table("notices", "channel", "event_id", "body", "id")
+
+
+def _v1(op: Operations) -> None:
+    whole = sa.BigInteger().with_variant(sa.Integer(), "sqlite")
+
+    def create(name: str, key: str, integers: str, texts: str, indexed: str = "") -> None:
+        op.create_table(
+            f"clearing_{name}",
+            *(sa.Column(column, whole, nullable=False) for column in integers.split()),
+            *(sa.Column(column, sa.Text) for column in texts.split()),
+            sa.PrimaryKeyConstraint(*key.split()),
+        )
+        for column in indexed.split():
+            op.create_index(f"clearing_{name}_{column}", f"clearing_{name}", [column, "id"])
+
+    create("state", "kind key", "", "kind key body")
+    create(
+        "trades",
+        "id",
+        "id ts_ns is_deferred instrument buyer seller price qty",
+        "date settlement_date status value accrued buy_fee sell_fee buy_commission "
+        "sell_commission worth",
+        "buyer seller",
+    )
+    create(
+        "journal", "id", "id after_trade account", "date kind unit detail amount value", "account"
+    )
+    create("valuations", "account date currency", "account", "date currency value inflow outflow")
+    create("prices", "date", "", "date body")
+    create("closed_obligations", "id", "id member instrument", "date body", "member")
+    create("requests", "id", "", "id fingerprint reason message")
+    create("notices", "id", "id", "channel event_id body", "channel")
+
+
+MIGRATIONS = [_v1]
+
+
+def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, ...]]) -> None:
+    """Bulk-insert values for the table's first columns, by the driver's fastest way."""
+    if not rows:
+        return
+    names = table.c.keys()[: len(rows[0])]
+    target = f"{table.name} ({', '.join(names)})"
+    if db.dialect.name == "sqlite":
+        marks = ", ".join("?" * len(names))
+        db.exec_driver_sql(f"INSERT INTO {target} VALUES ({marks})", rows)  # noqa: S608 - our names
+        return
+    with db.connection.cursor().copy(f"COPY {target} FROM STDIN") as copy:
+        for row in rows:
+            copy.write_row(row)
+
+
+def replace_state(db: sa.Connection, kind: str, bodies: dict[str, str | None]) -> None:
+    """Write records of one kind by key; None deletes."""
+    keys, step = list(bodies), 2000
+    for start in range(0, len(keys), step):
+        db.execute(
+            STATE.delete().where(STATE.c.kind == kind, STATE.c.key.in_(keys[start : start + step]))
+        )
+    insert(db, STATE, [(kind, key, body) for key, body in bodies.items() if body is not None])

@@ -1,0 +1,61 @@
+"""The `[clearing]` table of services.toml. Market rules are set with `exctl clearing configure`."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+
+Address = Annotated[str, msgspec.Meta(pattern=r"\A([A-Za-z0-9._%+'=-]+@[A-Za-z0-9.-]+)?\Z")]
+
+
+class Smtp(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The mail server for confirmations and margin calls.
+
+    Attributes:
+        host: its name or address.
+        port: its port.
+        security: starttls, tls, or none, which is allowed on loopback only.
+        sender: the From address.
+        user: the login, if the server needs one.
+        password_file: holds that login's password.
+        ca_file: certificates to trust instead of the system's.
+    """
+
+    host: str = ""
+    port: Annotated[int, msgspec.Meta(ge=1, le=65535)] = 587
+    security: Literal["starttls", "tls", "none"] = "starttls"
+    sender: Address = ""
+    user: str = ""
+    password_file: str = ""
+    ca_file: str = ""
+
+
+class Recipient(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where a member's confirmations and margin calls go.
+
+    Attributes:
+        member: whose notices.
+        email: one address.
+        webhook: an https URL.
+        secret_file: holds the key that signs the webhooks.
+    """
+
+    member: str
+    email: Address = ""
+    webhook: str = ""
+    secret_file: str = ""
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Clearing and settlement.
+
+    Attributes:
+        database: a PostgreSQL URL; empty = SQLite in the service's directory.
+        smtp: the mail server.
+        notify: recipients of notices.
+    """
+
+    database: str = ""
+    smtp: Smtp = Smtp()
+    notify: tuple[Recipient, ...] = ()

@@ -1,0 +1,80 @@
+"""Parse request fields, with errors that name the value."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from datetime import date
+from fractions import Fraction
+
+from exchange.client.decimals import scaled
+from exchange.errors import ClientFault
+from exchange.model.corporate_action import RATIO_MAX
+from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
+from exchange.model.spelling import choose
+from exchange.model.units import CASH_DECIMALS, PRICE_MAX
+
+AMOUNT_MAX = 10**33
+YEARS = range(1970, 2200)
+
+
+def invalid(field: str, problem: str) -> ClientFault:
+    """The error for a malformed field."""
+    return ClientFault("INVALID_FIELD", f"{field}: {problem}"[:500], field=field)
+
+
+def refused(message: str) -> ClientFault:
+    """The error for a request that the state of the books does not allow."""
+    return ClientFault("FAILED_PRECONDITION", message)
+
+
+def day(value: str, field: str) -> str:
+    """A year-first date as YYYY-MM-DD; "" stays."""
+    if not value:
+        return ""
+    try:
+        found = date.fromisoformat(re.sub(r"[/.]", "-", value.strip()))
+    except ValueError:
+        raise invalid(field, f"{value[:40]!r} is not a date such as 2027-03-31") from None
+    if found.year not in YEARS:
+        raise invalid(field, f"{value} is outside the years {YEARS[0]} to {YEARS[-1]}")
+    return found.isoformat()
+
+
+def number(value: str, field: str, decimals: int = CASH_DECIMALS) -> int:
+    """A decimal in units of 10**-decimals."""
+    try:
+        return scaled(value, decimals, "the value", AMOUNT_MAX)
+    except ValueError as error:
+        raise invalid(field, str(error)) from None
+
+
+def price(value: str, instrument: Instrument) -> int:
+    """A displayed price in the instrument's units."""
+    try:
+        units = PriceScale.of(instrument).units(value)
+    except ValueError as error:
+        raise invalid("price", str(error)) from None
+    if not 1 <= units <= PRICE_MAX:
+        raise invalid("price", f"{value} is outside the range of {instrument.symbol}")
+    return units
+
+
+def ratio(value: str) -> Fraction:
+    """`3:2`, `3/2`, `3-for-2` or `1.5`."""
+    term = r"(\d{1,9}(?:\.\d{1,9})?)"
+    found = re.fullmatch(rf"{term}(?:[ -]*(?::|/|for)[ -]*{term})?", value.strip().lower())
+    if found and (old := Fraction(found[2] or 1)):
+        result = Fraction(found[1]) / old
+        if result and result.denominator <= RATIO_MAX and result <= RATIO_MAX:
+            return result
+    raise invalid("ratio", f"{value[:40]!r} must be NEW:OLD such as 3:2, from 1 to {RATIO_MAX:,}")
+
+
+def word(value: str, field: str, known: Iterable[str]) -> str:
+    """One of `known`, in any spelling."""
+    try:
+        return choose(value[:40], known)
+    except ValueError as error:
+        raise invalid(field, str(error)) from None

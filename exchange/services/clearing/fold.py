@@ -1,0 +1,212 @@
+"""Apply the engine's events to the books. The result does not depend on how they are paged."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+from itertools import groupby
+from operator import attrgetter
+
+from msgspec.structs import replace
+
+from exchange.model import event as ev
+from exchange.model import risk_event as risk
+from exchange.model.auction_event import ClosingPrice
+from exchange.model.batch import EventBatch
+from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.enums import AssetClass, InstrumentStatus
+from exchange.model.event_columns import rows
+from exchange.model.event_scan import kinds_of
+from exchange.model.instrument import Instrument
+from exchange.model.record_store import RecordChanged
+from exchange.model.risk import MarginCallStatus
+from exchange.model.transfer import WithdrawalHoldChanged
+from exchange.services.clearing import requests, timetable
+from exchange.services.clearing.accounts.lots import note_fraction
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.assets import corporate_actions
+from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
+from exchange.services.clearing.books.records import Leg
+from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.calendars import time_text
+from exchange.services.clearing.risk import default
+from exchange.services.clearing.settlement import netting, trades
+
+_OTHERS = (
+    ev.AdminAccepted,
+    ev.InstrumentChanged,
+    ev.MemberChanged,
+    ev.AccountChanged,
+    ev.PhaseChanged,
+    ev.TradingDayChanged,
+    risk.AccountLimitsChanged,
+    risk.CashAdjusted,
+    risk.PositionAdjusted,
+    risk.VariationSettled,
+    risk.TradeBusted,
+    risk.TradeCorrected,
+    risk.MarginCall,
+    ClosingPrice,
+    InstrumentSplit,
+    RecordChanged,
+    WithdrawalHoldChanged,
+)
+KINDS = kinds_of(ev.Trade, *_OTHERS)
+_OTHERS_MASK = kinds_of(*_OTHERS).mask
+_units = attrgetter("asset_class", "currency", "qty_decimals", "base_asset")
+
+
+def fold(books: Books, batches: Iterable[EventBatch]) -> None:
+    """Apply batches in order. Runs that hold only trades are read as columns."""
+    run: list[EventBatch] = []
+    due_ns = timetable.next_due_ns(books)
+    for batch in batches:
+        if not batch.kinds & KINDS.mask:
+            continue
+        if batch.head.ts_ns < due_ns and not batch.kinds & _OTHERS_MASK:
+            run.append(batch)
+            continue
+        _clear(books, run)
+        timetable.advance(books, batch.head.ts_ns)
+        fees = _fees([batch])
+        for _, records in groupby(batch.of_kinds(KINDS), attrgetter("command_no")):
+            _Command(books, fees).apply(record.event for record in records)
+        due_ns = timetable.next_due_ns(books)
+    _clear(books, run)
+
+
+def _fees(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
+    found = rows(batches, risk.TradeFees, "trade_id", "buy_fee", "sell_fee")
+    return {trade_id: (buy, sell) for trade_id, buy, sell in found}
+
+
+def _clear(books: Books, run: list[EventBatch]) -> None:
+    if run:
+        trades.clear(books, rows(run, ev.Trade, *trades.COLUMNS), _fees(run))
+        run.clear()
+
+
+class _Command:
+    """The events of one command, whose first ones say what the later ones mean."""
+
+    def __init__(self, books: Books, fees: dict[int, tuple[int, int]]) -> None:
+        self._books, self._fees = books, fees
+        self._request_id = self._split_unit = ""
+        self._is_booked = self._is_ours = False
+
+    def apply(self, events: Iterable[ev.Event]) -> None:
+        for event in events:
+            self._apply(event)
+        if self._is_ours:
+            corporate_actions.advance(self._books)
+            default.advance(self._books)
+
+    def _apply(self, event: ev.Event) -> None:
+        books, market = self._books, self._books.market
+        match event:
+            case ev.Trade():
+                head = event.trade_id, books.now_ns, event.instrument_id
+                row = (*head, event.buy.account_id, event.sell.account_id, event.price, event.qty)
+                trades.clear(books, [row], self._fees)
+            case ev.AdminAccepted(request_id=request_id) if event.operator:
+                self._request_id, key = request_id, request_id.partition(".")[0]
+                if effect := books.effects.get(key):
+                    self._is_ours, self._is_booked = True, bool(effect.legs)
+                    books.effects.drop(key)
+            case risk.CashAdjusted() if not self._is_booked:
+                self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
+            case risk.PositionAdjusted() if not self._is_booked:
+                self._adjust(
+                    Leg(event.account_id, f"#{event.instrument_id}", event.qty, event.price),
+                    event.reason,
+                )
+            case risk.VariationSettled() if event.amount:
+                leg = Leg(event.account_id, event.currency, event.amount)
+                books.record(
+                    "variation",
+                    market.instruments[event.instrument_id].symbol,
+                    leg,
+                    market.cost(*leg[1:]),
+                )
+            case risk.TradeBusted() | risk.TradeCorrected():
+                trades.revise(books, event)
+            case risk.MarginCall():
+                _relay_margin_call(books, event)
+            case ev.TradingDayChanged():
+                timetable.close(books)
+            case InstrumentSplit(instrument_id=key):
+                self._split_unit = f"#{key}"
+                corporate_actions.on_split(
+                    books, market.instruments[key], Fraction(event.num, event.den)
+                )
+                if key in market.marks:
+                    market.marks.put(key, max(market.marks[key] * event.den // event.num, 1))
+            case ev.InstrumentChanged(instrument=instrument) if self._split_unit:
+                market.instruments.put(instrument.instrument_id, instrument)
+            case ev.InstrumentChanged():
+                _change_instrument(books, event.instrument)
+            case ev.MemberChanged(member=member):
+                market.members.put(member.member_id, member.name)
+            case ev.AccountChanged():
+                market.put_account(event.account)
+            case risk.AccountLimitsChanged(limits=limits):
+                market.account_types.put(limits.account_id, limits.account_type)
+            case ev.PhaseChanged():
+                market.phases.put(event.instrument_id, event.phase)
+            case ClosingPrice() if event.price:
+                market.marks.put(event.instrument_id, event.price)
+            case WithdrawalHoldChanged(hold=hold):
+                balance, manual = (hold.account_id, hold.currency), hold.amount
+                if self._request_id.startswith(HOLD_PREFIX):
+                    manual = books.holds.get(balance, (0, 0))[1]
+                books.holds.put(balance, (hold.amount, manual))
+            case RecordChanged(deleted=0, record=record) if record.namespace == requests.NAMESPACE:
+                self._is_ours = True
+                requests.apply(books, record.key, record.value)
+
+    def _adjust(self, leg: Leg, reason: str) -> None:
+        books, security = self._books, self._books.market.security(leg.unit)
+        if self._split_unit:
+            books.record("split" if security else "cash in lieu", reason, leg)
+            if not security:
+                note_fraction(books, leg.account, self._split_unit, leg.amount)
+            return
+        kind = "deposit" if leg.amount > 0 else "withdrawal"
+        if security and security.asset_class == AssetClass.FUTURE:
+            kind = "expiry" if security.status == InstrumentStatus.RETIRED else "transfer"
+        books.record(kind, reason, leg, books.market.cost(*leg[1:]))
+
+
+def _change_instrument(books: Books, new: Instrument) -> None:
+    key = new.instrument_id
+    old = books.market.instruments.get(key, new)
+    if _units(old) != _units(new):
+        for one in netting.open_in(books, old):
+            netting.settle(books, one)
+    books.market.put_instrument(new)
+    if old.symbol != new.symbol:
+        renamed = {
+            new.symbol if symbol == old.symbol else symbol: own
+            for symbol, own in books.rules.instruments.items()
+        }
+        books.head.rules = replace(books.rules, instruments=renamed)
+        corporate_actions.finish(books, new, "symbol_change")
+    if not new.expiry_ts_ns:
+        books.expiries.drop(key)
+    elif new.expiry_ts_ns > books.now_ns and new.status != InstrumentStatus.RETIRED:
+        books.expiries.put(key, new.expiry_ts_ns)
+    if new.status == InstrumentStatus.RETIRED:
+        corporate_actions.on_retired(books, new)
+
+
+def _relay_margin_call(books: Books, call: risk.MarginCall) -> None:
+    data = {
+        **owner(books.market, call.account_id),
+        "equity": text(call.equity),
+        "requirement": text(call.requirement),
+        "currency": call.currency,
+        "time": time_text(books.now_ns),
+        "deadline": time_text(call.deadline_ts_ns) if call.deadline_ts_ns else "",
+    }
+    member = books.market.accounts[call.account_id].member_id
+    books.notify(member, f"account_margin.{MarginCallStatus(call.status).name.lower()}", data)

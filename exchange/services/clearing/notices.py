@@ -1,0 +1,115 @@
+"""Deliver queued confirmations and margin calls by webhook and mail, at least once."""
+
+from __future__ import annotations
+
+import asyncio
+import smtplib
+import ssl
+from collections import Counter
+from collections.abc import Sequence
+from email.message import EmailMessage
+from email.utils import formatdate
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.config.address import is_loopback
+from exchange.errors import OperatorFault, Overloaded
+from exchange.files.text import read_text
+from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books.tables import NOTICES
+from exchange.services.clearing.config import Config
+from exchange.services.runtime import Context
+from exchange.services.runtime.webhooks import Webhooks, check_url
+
+BATCH = 500
+TIMEOUT_S = 20
+BACKOFF_S_MAX = 300
+
+
+class Couriers:
+    """One queue per URL or address. Raises OperatorFault for a bad configuration."""
+
+    def __init__(self, ctx: Context[Config]) -> None:
+        self._ctx, smtp = ctx, ctx.config.smtp
+        self.channels: dict[str, list[str]] = {}
+        self._secrets: dict[str, str] = {}
+        for one in ctx.config.notify:
+            if not (one.email or one.webhook) or bool(one.webhook) != bool(one.secret_file):
+                raise OperatorFault(
+                    f"clearing.notify for {one.member} needs email, or webhook and secret_file"
+                )
+            if one.email and not (smtp.host and smtp.sender):
+                raise OperatorFault(f"mail to {one.email} needs clearing.smtp.host and sender")
+            if one.webhook:
+                check_url(one.webhook)
+                self._secrets[one.webhook] = read_text(ctx.path(one.secret_file))
+            if not ctx.directory.member_by_name(one.member):
+                ctx.log.warning("clearing.notify names %r, which is not a member yet", one.member)
+            self.channels.setdefault(one.member, []).extend(filter(None, (one.email, one.webhook)))
+        if smtp.security == "none" and not is_loopback(smtp.host):
+            raise OperatorFault(f"clearing.smtp.security must be starttls or tls for {smtp.host}")
+        self._password = smtp.password_file and read_text(ctx.path(smtp.password_file)).strip()
+        self._webhooks = Webhooks(ctx, self._secrets) if self._secrets else None
+
+    def start(self, keeper: Bookkeeper) -> None:
+        """Deliver until the service stops."""
+        for number, channel in enumerate(
+            sorted({c for own in self.channels.values() for c in own})
+        ):
+            self._ctx.spawn(self._deliver(keeper, channel, f"notices-{number}"))
+
+    async def _deliver(self, keeper: Bookkeeper, channel: str, alarm: str) -> None:
+        own, backoff_s = NOTICES.c.channel == channel, 1
+        while True:
+            seq = keeper.position.seq
+            rows = await keeper.store.rows(NOTICES.select().where(own).order_by("id").limit(BATCH))
+            if not rows:
+                await keeper.reach(seq + 1)
+                continue
+            try:
+                if self._webhooks and channel in self._secrets:
+                    for row in rows:
+                        await self._webhooks.send(channel, row.event_id, msgspec.Raw(row.body))
+                else:
+                    await asyncio.to_thread(self._mail, channel, rows)
+            except (OSError, Overloaded) as error:
+                self._ctx.alarm(alarm, f"notices are not being delivered: {error}")
+                await asyncio.sleep(backoff_s)
+                backoff_s = min(2 * backoff_s, BACKOFF_S_MAX)
+            else:
+                await keeper.store.execute(NOTICES.delete().where(own, NOTICES.c.id <= rows[-1].id))
+                self._ctx.alarm(alarm, "")
+                backoff_s = 1
+
+    def _mail(self, address: str, rows: Sequence[sa.Row[Any]]) -> None:
+        smtp, message, lines = self._ctx.config.smtp, EmailMessage(), []
+        titles: Counter[str] = Counter()
+        for row in rows:
+            notice = msgspec.json.decode(row.body)
+            titles[title := _words(notice["type"])] += 1
+            lines += [title, *(f"  {_words(k)}: {v}" for k, v in notice["data"].items()), ""]
+        message["Subject"] = ", ".join(f"{title} ({count})" for title, count in titles.items())
+        message["From"], message["To"], message["Date"] = smtp.sender, address, formatdate()
+        message["Message-ID"] = f"<{rows[0].event_id}.{len(rows)}.{smtp.sender}>"
+        message.set_content("\n".join(lines))
+        tls = ssl.create_default_context(
+            cafile=self._ctx.path(smtp.ca_file) if smtp.ca_file else None
+        )
+        name = smtp.sender.partition("@")[2]
+        server = (
+            smtplib.SMTP_SSL(smtp.host, smtp.port, name, timeout=TIMEOUT_S, context=tls)
+            if smtp.security == "tls"
+            else smtplib.SMTP(smtp.host, smtp.port, name, timeout=TIMEOUT_S)
+        )
+        with server:
+            if smtp.security == "starttls":
+                server.starttls(context=tls)
+            if smtp.user:
+                server.login(smtp.user, self._password)
+            server.send_message(message)
+
+
+def _words(name: str) -> str:
+    return name.replace(".", " ").replace("_", " ").capitalize()

@@ -1,0 +1,147 @@
+"""Requests that change the books. Each travels through the log as a record.
+
+The record's key is the message name. A handler checks without changing anything and returns a plan.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from google.protobuf.message import DecodeError
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.model.enums import AssetClass
+from exchange.services.clearing import fields, timetable
+from exchange.services.clearing.accounts import lots
+from exchange.services.clearing.assets import announcements, corporate_actions, expiry, options
+from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.tables import REQUESTS
+from exchange.services.clearing.calendars import WEEKDAYS, sessions
+from exchange.services.clearing.risk import default, margin
+from exchange.services.clearing.rules import patched
+from exchange.services.clearing.settlement import advices, fails
+
+NAMESPACE = "clearing.request"
+
+
+def fingerprint(value: bytes) -> str:
+    """Distinguishes a retry from another request with the same id."""
+    return hashlib.sha256(value).hexdigest()[:32]
+
+
+def check(books: Books, request: Any) -> Plan:
+    """The plan for a request. Raises ClientFault."""
+    return _HANDLERS[request.DESCRIPTOR.name](books, request)
+
+
+def apply(books: Books, name: str, value: bytes) -> None:
+    """Apply a logged request once, and store its outcome."""
+    try:
+        if name not in _HANDLERS:
+            raise DecodeError("unknown request")
+        request = getattr(pb, name).FromString(value)
+    except DecodeError as error:
+        logging.getLogger("lockstep.clearing").warning("ignoring record %r: %s", name, error)
+        return
+    if books.history.request(request.request_id):
+        return
+    try:
+        plan = check(books, request)
+    except ClientFault as fault:
+        outcome = fault.reason, fault.message
+    else:
+        outcome = "", plan()
+    books.history.add(REQUESTS, request.request_id, fingerprint(value), *outcome)
+
+
+def _set_rules(books: Books, request: pb.SetClearingRulesRequest) -> Plan:
+    rules, market = patched(books.rules, request.rules_json), books.market
+    for name in filter(None, (rules.buy_in_agent, *rules.commissions)):
+        market.member(name)
+    for symbol, own in rules.instruments.items():
+        instrument = market.instrument(symbol)
+        if symbol != instrument.symbol:
+            raise fields.invalid("instruments", f"write {symbol!r} as {instrument.symbol}")
+        if instrument.asset_class == AssetClass.FUTURE and own.cycle not in {None, "immediate"}:
+            raise fields.invalid("cycle", f"{symbol} is a future and settles by variation margin")
+    for name in (rules.calendar, *(own.calendar for own in rules.instruments.values())):
+        if name not in {"", WEEKDAYS} and not sessions(name, int(books.head.date[:4])):
+            raise fields.invalid(
+                "calendar", f"{name!r} is not weekdays, 24/7 or a code such as XNYS"
+            )
+    if rules.depository == "builtin" and any(o.is_external for o in books.obligations.values()):
+        raise fields.refused("instructions are still open at the external depository")
+
+    def plan() -> str:
+        books.head.rules = rules
+        return "rules changed"
+
+    return plan
+
+
+def _run_settlement(books: Books, request: pb.RunSettlementRequest) -> Plan:
+    through = fields.day(request.through_date, "through_date")
+
+    def plan() -> str:
+        before = len(books.obligations)
+        timetable.close(books, through and max(through, books.head.date))
+        left = len(books.obligations)
+        failing = sum(one.status == "failing" for one in books.obligations.values())
+        return f"{before - left} settled, {failing} failing, {left - failing} pending"
+
+    return plan
+
+
+def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
+    def plan() -> str:
+        key = outcome.command_id
+        if outcome.error and key in books.effects:
+            books.effects.put(key, books.effects[key]).error = outcome.error
+        else:
+            books.effects.drop(key)
+        return outcome.error
+
+    return plan
+
+
+def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
+    refused = {
+        key: effect
+        for key, effect in books.effects.items()
+        if effect.error and not (request.discard and effect.legs)
+    }
+
+    def plan() -> str:
+        for key, effect in refused.items():
+            effect.attempt, effect.error = effect.attempt + 1, ""
+            books.effects.put(key, effect)
+            if request.discard:
+                books.effects.drop(key)
+            if request.discard and effect.action in {"split", "rename", "retire"}:
+                instrument = books.market.instruments[effect.arguments["instrument"]]
+                corporate_actions.finish(books, instrument, *announcements.TERMS, status="canceled")
+        return f"{len(refused)} {'discarded' if request.discard else 'queued again'}"
+
+    return plan
+
+
+_HANDLERS: dict[str, Callable[[Books, Any], Plan]] = {
+    "AnnounceCorporateActionRequest": announcements.announce,
+    "BuyInRequest": fails.buy_in,
+    "CancelCorporateActionRequest": announcements.cancel,
+    "ClearingCommandOutcome": _note_outcome,
+    "CompensateFailRequest": fails.compensate,
+    "DeclareDefaultRequest": default.declare,
+    "DepositoryAdvice": advices.accept,
+    "ExerciseOptionRequest": options.exercise,
+    "PostCollateralRequest": margin.post_collateral,
+    "RetryClearingCommandsRequest": _retry,
+    "RunSettlementRequest": _run_settlement,
+    "SelectTaxLotsRequest": lots.select,
+    "SetClearingRulesRequest": _set_rules,
+    "SetFinalPriceRequest": expiry.set_final_price,
+}

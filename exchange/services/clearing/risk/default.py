@@ -1,0 +1,103 @@
+"""Close out a defaulter and spread its loss over the waterfall."""
+
+from __future__ import annotations
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.model.enums import AssetClass
+from exchange.services.clearing import fields
+from exchange.services.clearing.amounts import apportion
+from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.records import Cover, House, Leg
+from exchange.services.clearing.risk.margin import run_calls
+from exchange.services.clearing.settlement.fails import purchase
+from exchange.services.clearing.settlement.netting import defer, settle
+
+
+def declare(books: Books, request: pb.DeclareDefaultRequest) -> Plan:
+    """Check a declaration of default."""
+    member, successor = map(books.market.member, (request.member, request.successor))
+    if member in books.defaulted and books.defaulted[member][0] != "done":
+        raise fields.refused(f"{request.member} is already being closed out")
+    if successor == member or successor in books.defaulted:
+        raise fields.invalid("successor", f"{request.successor} must be a surviving member")
+
+    def apply() -> str:
+        books.defaulted.put(member, ("close-out", books.market.accounts_of[successor][0]))
+        books.command("suspend", f"default of {request.member}", member=request.member)
+        return f"{request.member} is in default; {request.successor} takes over its positions"
+
+    return apply
+
+
+def advance(books: Books) -> None:
+    """Take the next step of each default once the engine has applied the last one.
+
+    Trading must have stopped before the close-out, and the close-out's variation margin must be
+    known before the loss is.
+    """
+    for member, (step, successor) in sorted(books.defaulted.items()):
+        if step == "close-out" and _is_idle(books):
+            _close_out(books, member, successor)
+            books.defaulted.put(member, ("waterfall", successor))
+        if books.defaulted[member][0] == "waterfall" and _is_idle(books):
+            _cover_losses(books, member)
+            books.defaulted.put(member, ("done", successor))
+            run_calls(books)
+
+
+def _is_idle(books: Books) -> bool:
+    return all(effect.error for effect in books.effects.values())
+
+
+def _close_out(books: Books, member: int, successor: int) -> None:
+    market, legs = books.market, []
+    for one in books.obligations.ordered():
+        if one.member == member:
+            instrument, qty = market.instruments[one.instrument], one.qty
+            settle(books, one, "replaced")
+            defer(
+                books, instrument, one.date, successor, (qty, -qty * market.unit_value(instrument))
+            )
+    for (account, unit), amount in books.totals().items():
+        if market.accounts[account].member_id != member:
+            continue
+        if security := market.security(unit):
+            sale = purchase(security, {account: -amount, successor: amount}, market.mark(security))
+            is_future = security.asset_class == AssetClass.FUTURE
+            legs += [leg for leg in sale if leg.unit == unit or not is_future]
+        elif unit in market.pairs:
+            currency, rate = market.rate(unit)
+            for party, bought in ((account, -amount), (successor, amount)):
+                legs += [Leg(party, unit, bought), Leg(party, currency, -round(bought * rate))]
+    books.post("close-out", market.members[member], legs)
+
+
+def _cover_losses(books: Books, member: int) -> None:
+    for (account, unit), amount in books.totals().items():
+        is_own = books.market.accounts[account].member_id == member
+        if is_own and amount < 0 and not books.market.security(unit):
+            _waterfall(books, member, account, unit)
+
+
+def _waterfall(books: Books, member: int, account: int, currency: str) -> None:
+    def draw(layer: str, sources: dict[int, int]) -> int:
+        amount = min(-books.total(account, currency), sum(sources.values()))
+        legs = [Leg(key, currency, -share) for key, share in apportion(amount, sources).items()]
+        books.post("default", layer, [Leg(account, currency, amount), *legs])
+        return amount
+
+    firsts = {key: accounts[0] for key, accounts in books.market.accounts_of.items()}
+    own = books.covers.put((member, currency), books.covers.get((member, currency), Cover()))
+    funds = {
+        key: cover.default_fund
+        for (key, unit), cover in books.covers.items()
+        if unit == currency and key not in books.defaulted
+    }
+    draw("defaulter's cash", {firsts[member]: max(books.total(firsts[member], currency), 0)})
+    own.margin -= draw("defaulter's margin", {House.MARGIN: own.margin})
+    own.default_fund -= draw("defaulter's fund", {House.DEFAULT_FUND: own.default_fund})
+    draw("house capital", {House.CAPITAL: books.total(House.CAPITAL, currency)})
+    mutualised = draw("survivors' fund", {House.DEFAULT_FUND: sum(funds.values())})
+    for key, share in apportion(mutualised, funds).items():
+        books.covers.put((key, currency), books.covers[key, currency]).default_fund -= share
+    draw("assessment", {firsts[key]: amount for key, amount in funds.items()})

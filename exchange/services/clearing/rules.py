@@ -1,0 +1,142 @@
+"""The venue's clearing rules. They change through the log, so a replay uses those of its time."""
+
+from __future__ import annotations
+
+from datetime import date
+from decimal import Decimal
+from typing import Annotated, Any, Literal
+from zoneinfo import ZoneInfo
+
+import msgspec
+
+from exchange.model.enums import AssetClass
+from exchange.model.instrument import CURRENCY_PATTERN, Instrument
+from exchange.model.risk import FEE_TIER_MAX
+from exchange.services.clearing.fields import invalid, number
+
+Bp = Annotated[int, msgspec.Meta(ge=0, le=10_000)]
+Count = Annotated[int, msgspec.Meta(ge=0, le=10_000)]
+Cycle = Literal["immediate", "T+0", "T+1", "T+2"]
+
+_CYCLES: dict[int, Cycle] = {
+    AssetClass.EQUITY: "T+2",
+    AssetClass.BOND: "T+2",
+    AssetClass.OPTION: "T+1",
+}
+_CENTS = (
+    "AED AUD BRL CAD CHF CNY CZK DKK EUR GBP HKD HUF ILS INR "
+    "MXN NOK NZD PLN SAR SEK SGD TRY USD ZAR"
+)
+_DECIMALS = dict.fromkeys(_CENTS.split(), 2) | {"JPY": 0, "KRW": 0, "BHD": 3, "KWD": 3}
+_COIN_DECIMALS = 8
+
+
+class _Section(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    def __post_init__(self) -> None:
+        for name, value in msgspec.structs.asdict(self).items():
+            if isinstance(value, Decimal) and number(str(value), name) < 0:
+                raise invalid(name, f"{value} must not be negative")
+
+
+class InstrumentRules(_Section, frozen=True, omit_defaults=True):
+    """What one instrument does differently."""
+
+    cycle: Cycle | None = None
+    calendar: str = ""
+    scan_range_bp: Bp | None = None
+    volatility_bp: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 3000
+    cash_settled: bool = False
+
+
+class Interest(_Section, frozen=True):
+    """Yearly rates on settled cash and on loans."""
+
+    credit_bp: Bp = 0
+    debit_bp: Bp = 0
+    year_days: Literal[360, 365] = 360
+
+
+class Commission(_Section, frozen=True):
+    """What a broker charges its client accounts per trade."""
+
+    bp: Decimal = Decimal(0)
+    minimum: Decimal = Decimal(0)
+
+
+class Tier(_Section, frozen=True):
+    """The fee tier and rebate that a 30-day volume earns."""
+
+    volume: Decimal
+    tier: Annotated[int, msgspec.Meta(ge=0, le=FEE_TIER_MAX)]
+    rebate_bp: Decimal = Decimal(0)
+
+
+class Rules(_Section, frozen=True):
+    """All rules; docs/clearing.md explains each. No default charges or buys in anyone."""
+
+    zone: str = "UTC"
+    calendar: str = ""
+    holidays: tuple[date, ...] = ()
+    depository: Literal["builtin", "external"] = "builtin"
+    hold_unsettled: bool = False
+    securities_lending: bool = False
+    penalty_bp: Decimal = Decimal(0)
+    buy_in_days: Count = 4
+    buy_in_agent: str = ""
+    compensation_days: Count = 0
+    premium_bp: Bp = 1000
+    scan_range_bp: Bp = 1500
+    margin_calls: bool = False
+    call_minutes: Count = 60
+    expiry_delay_minutes: Count = 30
+    tier_currency: str = "USD"
+    tiers: tuple[Tier, ...] = ()
+    instruments: dict[str, InstrumentRules] = {}
+    interest: dict[str, Interest] = {}
+    commissions: dict[str, Commission] = {}
+    decimals: dict[str, Annotated[int, msgspec.Meta(ge=0, le=18)]] = {}
+
+    def of(self, instrument: Instrument) -> InstrumentRules:
+        """The instrument's own rules."""
+        return self.instruments.get(instrument.symbol, _NO_OVERRIDES)
+
+    def cycle(self, instrument: Instrument) -> int | None:
+        """Business days from trade to settlement; None = immediate."""
+        cycle = self.of(instrument).cycle or _CYCLES.get(instrument.asset_class, "immediate")
+        is_immediate = cycle == "immediate" or instrument.asset_class == AssetClass.FUTURE
+        return None if is_immediate else int(cycle[-1])
+
+    def decimals_of(self, currency: str) -> int:
+        """To how many decimals payments are rounded."""
+        return self.decimals.get(currency, _DECIMALS.get(currency, _COIN_DECIMALS))
+
+
+_NO_OVERRIDES = InstrumentRules()
+
+
+def patched(rules: Rules, patch: str) -> Rules:
+    """The rules after a JSON merge patch. Raises ClientFault."""
+    try:
+        changes = msgspec.json.Decoder(dict, float_hook=str).decode(patch)
+        new = msgspec.convert(_merge(msgspec.to_builtins(rules), changes), Rules, strict=False)
+    except (msgspec.DecodeError, RecursionError) as error:
+        raise invalid("rules", f"{error}; docs/clearing.md lists keys and values") from None
+    try:
+        ZoneInfo(new.zone)
+    except (KeyError, ValueError, OSError):
+        raise invalid("zone", f"{new.zone!r} is not a zone such as America/New_York") from None
+    for currency in (new.tier_currency, *new.interest, *new.decimals):
+        if not CURRENCY_PATTERN.fullmatch(currency):
+            raise invalid("rules", f"{currency!r} is not a currency code such as USD")
+    return new
+
+
+def _merge(old: Any, patch: Any, key: str = "") -> Any:
+    if key == "cycle":
+        name = str(patch).lower().lstrip("t+ ")
+        return f"T+{name}" if name.isdigit() else name
+    if not isinstance(patch, dict):
+        return patch
+    old = old if isinstance(old, dict) else {}
+    kept = {name: value for name, value in old.items() if name not in patch}
+    return kept | {k: _merge(old.get(k), v, k) for k, v in patch.items() if v is not None}

@@ -1,0 +1,131 @@
+"""Send one queued command to the engine. Each public method is an `Effect.action`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any
+
+from exchange.api.v1 import common_pb2, risk_service_pb2
+from exchange.api.v1.asset_service_pb2 import TransferLeg
+from exchange.client import kill_target
+from exchange.model.enums import InstrumentStatus
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.records import Effect, Leg
+from exchange.services.clearing.books.views import owner
+from exchange.services.marketdata import indices
+from exchange.services.marketdata.adjustments import adjustment_record
+from exchange.services.runtime import Context
+
+
+class Sender:
+    """The books drop a command when its request id is acknowledged in the log."""
+
+    def __init__(self, ctx: Context[Any], market: Market, key: str, effect: Effect) -> None:
+        self._ctx, self._client, self._market = ctx, ctx.client, market
+        self._id, self._reason, self._legs = f"{key}.{effect.attempt}", effect.reason, effect.legs
+
+    async def transfer(self) -> None:
+        """Move balances; the outside world takes the other side of what does not net."""
+        outside: Counter[tuple[str, int]] = Counter()
+        for leg in self._legs:
+            outside[leg.unit, leg.price] -= leg.amount
+        rest = [Leg(0, unit, amount, price) for (unit, price), amount in outside.items() if amount]
+        legs = map(self._leg, self._legs + rest)
+        await self._client.transfer(legs, self._reason, allow_overdraft=True, request_id=self._id)
+
+    async def cancel_orders(self, instrument: int) -> None:
+        """Cancel an instrument's open orders."""
+        await self._client.cancel_all(
+            self._reason, symbol=self._symbol(instrument), request_id=self._id
+        )
+
+    async def close(self, instrument: int) -> None:
+        """Close an instrument for a split."""
+        await self._client.close_session(self._symbol(instrument), request_id=self._id)
+
+    async def reopen(self, instrument: int) -> None:
+        """Open it again."""
+        await self._client.open_session(self._symbol(instrument), request_id=self._id)
+
+    async def split(self, instrument: int, ratio: tuple[int, int]) -> None:
+        """Split an instrument."""
+        await self._client.split_instrument(
+            self._symbol(instrument), *ratio, self._reason, request_id=self._id
+        )
+
+    async def rename(self, instrument: int, symbol: str) -> None:
+        """Change a symbol."""
+        await self._client.rename_instrument(self._symbol(instrument), symbol, request_id=self._id)
+
+    async def reprice(self, instrument: int, price: int) -> None:
+        """Set a reference price."""
+        await self._update(instrument, reference_price=price)
+
+    async def retire(self, instrument: int, price: int) -> None:
+        """Retire an instrument; `price` is a future's final settlement price, or 0."""
+        await self._update(instrument, status=InstrumentStatus.RETIRED.value, reference_price=price)
+
+    async def adjust_option(
+        self, instrument: int, underlying: int, size: int, strike: int, price: int
+    ) -> None:
+        """Cancel an option's orders and change its terms."""
+        terms = (await self._client.get_instrument(self._symbol(instrument))).option
+        terms.underlying, terms.strike_price = self._symbol(underlying), strike
+        await self._client.cancel_all(self._reason, symbol=self._symbol(instrument))
+        await self._update(
+            instrument, option=terms, contract_multiplier=size, reference_price=price
+        )
+
+    async def adjust_history(self, instrument: int, factor: tuple[int, int]) -> None:
+        """Adjust earlier prices and index divisors."""
+        record = adjustment_record(self._id, instrument, price=Fraction(*factor))
+        await self._client.put_record(*record, expected_version=0, request_id=self._id)
+
+    async def merge_indices(self, instrument: int, acquirer: int, ratio: tuple[int, int]) -> None:
+        """Replace a merger's target with its acquirer in every index, at an unchanged value."""
+        await self._ctx.sync()
+        if not list(self._ctx.records.items(indices.NAMESPACE)):
+            return
+        for index in await self._client.indices():
+            shares = {one.symbol: Decimal(one.shares or 1) for one in index.constituents}
+            gone = shares.pop(self._symbol(instrument), None)
+            if gone and acquirer:
+                symbol = self._symbol(acquirer)
+                shares[symbol] = round(shares.get(symbol, 0) + gone * ratio[0] / ratio[1], 6)
+            if gone and shares:
+                members = list(shares) if index.weighting == "price" else shares
+                await self._client.define_index(
+                    index.name, members, drives_breaker=index.drives_breaker
+                )
+
+    async def set_tier(self, member: str, tier: int) -> None:
+        """Change a member's fee tier and keep its other limits."""
+        known = (await self._client.risk_settings()).member_limits
+        limits = next(
+            (one for one in known if one.member == member), risk_service_pb2.MemberLimits()
+        )
+        limits.fee_tier = tier
+        await self._client.set_member_limits(member, limits, request_id=self._id)
+
+    async def suspend(self, member: str) -> None:
+        """Engage a defaulter's kill switch."""
+        await self._client.engage_kill_switch(
+            kill_target("member", member=member), self._reason, request_id=self._id
+        )
+
+    def _symbol(self, instrument: int) -> str:
+        return self._market.instruments[instrument].symbol
+
+    def _leg(self, leg: Leg) -> TransferLeg:
+        names = owner(self._market, leg.account) if leg.account else {}
+        if security := self._market.security(leg.unit):
+            return TransferLeg(symbol=security.symbol, qty=leg.amount, price=leg.price, **names)
+        return TransferLeg(asset=leg.unit, amount=text(leg.amount), **names)
+
+    async def _update(self, instrument: int, **values: Any) -> None:
+        changed = common_pb2.Instrument(symbol=self._symbol(instrument), **values)
+        mask = [name for name, value in values.items() if value]
+        await self._client.update_instrument(changed, mask, request_id=self._id)

@@ -1,0 +1,35 @@
+"""The clearing service."""
+
+from __future__ import annotations
+
+from exchange.services.clearing.config import Config
+from exchange.services.runtime import Context, Service
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Take the lease, follow the log, serve the API and act."""
+    from exchange.api.v1.clearing_service_pb2 import DESCRIPTOR
+    from exchange.services.clearing.agent import Agent
+    from exchange.services.clearing.api.servicer import Servicer
+    from exchange.services.clearing.bookkeeper import Bookkeeper
+    from exchange.services.clearing.books.tables import MIGRATIONS
+    from exchange.services.clearing.notices import Couriers
+
+    couriers = Couriers(ctx)
+    await ctx.lease()
+    store = await ctx.open_store(MIGRATIONS, url=ctx.config.database)
+    keeper = await Bookkeeper.start(ctx, store, couriers.channels)
+    couriers.start(keeper)
+    await ctx.serve_grpc(DESCRIPTOR.services_by_name["ClearingService"], Servicer(keeper))
+    ctx.ready()
+    await Agent(keeper).run()
+
+
+SERVICE = Service(
+    run,
+    Config,
+    summary="settlement, corporate actions and statements",
+    default=True,
+    extra="clearing",
+    needs=("sqlalchemy", "alembic", "aiohttp", "lxml", "reportlab", "exchange_calendars"),
+)

@@ -1,0 +1,1 @@
+"""From a trade to its settlement or fail."""

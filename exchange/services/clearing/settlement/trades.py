@@ -1,0 +1,176 @@
+"""Confirm and novate trades, and follow their busts and corrections."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from exchange.client import as_dict
+from exchange.model.enums import AssetClass
+from exchange.model.instrument import Instrument
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.services.clearing.accounts import charges
+from exchange.services.clearing.amounts import unit_of, value_at
+from exchange.services.clearing.assets.bonds import accrued_amount
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import Leg, TradeRow
+from exchange.services.clearing.books.views import confirmations
+from exchange.services.clearing.calendars import settlement_date
+from exchange.services.clearing.settlement.netting import credit, novate
+
+COLUMNS = (
+    "trade_id",
+    "ts_ns",
+    "instrument_id",
+    "buy.account_id",
+    "sell.account_id",
+    "price",
+    "qty",
+)
+_FUTURE = AssetClass.FUTURE.value
+
+
+def clear(
+    books: Books, trades: Iterable[tuple[int, ...]], fees: Mapping[int, tuple[int, int]]
+) -> None:
+    """Book trades of the current day, given as COLUMNS."""
+    market, rules, head = books.market, books.rules, books.head
+    terms: dict[int, tuple[Instrument, int, str, int]] = {}
+    for trade_id, ts_ns, key, buyer, seller, price, qty in trades:
+        if key not in terms:
+            found = market.instruments[key]
+            due = settlement_date(rules, found, head.date)
+            terms[key] = found, found.cash_scale, due, int(rules.cycle(found) is not None)
+        instrument, scale, due, is_deferred = terms[key]
+        head.last_trade = trade_id
+        market.marks.put(key, price)
+        value = (price - instrument.price_offset) * qty * scale
+        buy_fee, sell_fee = fees.get(trade_id, (0, 0))
+        trade = TradeRow(
+            trade_id,
+            ts_ns,
+            head.date,
+            due,
+            is_deferred,
+            "confirmed",
+            key,
+            buyer,
+            seller,
+            price,
+            qty,
+            value,
+            0,
+            buy_fee,
+            sell_fee,
+            0,
+            0,
+            value,
+        )
+        trade = _priced(books, instrument, trade)
+        _book(books, instrument, trade, 1)
+        books.history.add_trade(trade)
+        if books.channels:
+            _confirm(books, trade)
+
+
+def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
+    """Reverse a trade and book its correction. What has settled gets a new, opposite obligation."""
+    instrument = books.market.instruments[event.instrument_id]
+    old = books.history.trade(event.trade_id)
+    if old is None:
+        _revise_opening_balance(books, instrument, event)
+        return
+    _book(books, instrument, old, -1)
+    new, change = old._replace(status="busted"), -old.qty
+    if isinstance(event, TradeCorrected):
+        value = value_at(instrument, event.price) * event.qty
+        new = old._replace(
+            status="corrected",
+            price=event.price,
+            qty=event.qty,
+            value=value,
+            worth=value,
+            buy_fee=event.buy_fee,
+            sell_fee=event.sell_fee,
+        )
+        new, change = _priced(books, instrument, new), event.qty - old.qty
+        _book(books, instrument, new, 1)
+    books.history.replace_trade(new)
+    if books.market.mark(instrument) == old.price:  # do not keep valuing at an erroneous price
+        price = new.price if new.status == "corrected" else instrument.reference_price
+        books.market.marks.put(old.instrument, price or old.price)
+    for action in books.actions.ordered():
+        if action.instrument == old.instrument and old.id <= action.last_cum_trade:
+            for account, qty in ((old.buyer, change), (old.seller, -change)):
+                action.entitled[account] = action.entitled.get(account, 0) + qty
+            books.actions.put(action.id, action).status = "ex"
+    _confirm(books, new)
+
+
+def _revise_opening_balance(
+    books: Books, instrument: Instrument, event: TradeBusted | TradeCorrected
+) -> None:
+    """The trade is older than the books, so it counts as settled."""
+    versions = [(-1, event.price, event.qty, event.buy_fee, event.sell_fee)]
+    if isinstance(event, TradeCorrected):
+        former = event.former_price, event.former_qty, event.former_buy_fee, event.former_sell_fee
+        versions = [(-1, *former), (1, *versions[0][1:])]
+    size = instrument.base_scale if instrument.base_asset else 1
+    for sign, price, qty, buy_fee, sell_fee in versions:
+        value = 0 if instrument.asset_class == _FUTURE else value_at(instrument, price) * qty
+        for order, side, fee in ((event.buy, 1, buy_fee), (event.sell, -1, sell_fee)):
+            for leg in (
+                Leg(order.account_id, unit_of(instrument), sign * side * qty * size, price),
+                Leg(order.account_id, instrument.currency, -sign * (side * value + fee)),
+            ):
+                books.record(
+                    "correction", f"trade {event.trade_id}", leg, books.market.cost(*leg[1:])
+                )
+
+
+def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
+    market, currency = books.market, instrument.currency
+    if instrument.bond.coupon_ppm:
+        accrued = accrued_amount(instrument, trade.qty, trade.settlement_date)
+        trade = trade._replace(accrued=books.rounded(currency, accrued))
+    if books.head.rules.commissions:
+        trade = trade._replace(
+            buy_commission=charges.commission(books, trade.buyer, currency, trade.value),
+            sell_commission=charges.commission(books, trade.seller, currency, trade.value),
+        )
+    is_cross = market.pairs.get(instrument.base_asset, trade.instrument) != trade.instrument
+    if is_cross or currency in market.pairs:
+        (ours, own_rate), (quoted, rate) = market.rate(unit_of(instrument)), market.rate(currency)
+        worth = (
+            trade.value * rate if ours == quoted else trade.qty * instrument.base_scale * own_rate
+        )
+        trade = trade._replace(worth=round(worth))
+    return trade
+
+
+def _book(books: Books, instrument: Instrument, trade: TradeRow, sign: int) -> None:
+    currency, buyer, seller = instrument.currency, trade.buyer, trade.seller
+    qty = sign * trade.qty
+    amount = 0 if instrument.asset_class == _FUTURE else sign * (trade.value + trade.accrued)
+    if trade.is_deferred:
+        novate(books, instrument, trade.settlement_date, buyer, (qty, -amount))
+        novate(books, instrument, trade.settlement_date, seller, (-qty, amount))
+    else:
+        credit(books, instrument, buyer, qty, -amount)
+        credit(books, instrument, seller, -qty, amount)
+    if trade.buy_fee or trade.sell_fee:
+        books.settled.add((buyer, currency), -sign * trade.buy_fee)
+        books.settled.add((seller, currency), -sign * trade.sell_fee)
+    if accrued := sign * trade.accrued:
+        legs = [Leg(buyer, currency, -accrued), Leg(seller, currency, accrued)]
+        books.transfer(f"accrued interest of trade {trade.id}", legs)
+    if trade.buy_commission or trade.sell_commission or books.head.rules.tiers:
+        charges.count_trade(books, trade, sign)
+
+
+def _confirm(books: Books, trade: TradeRow) -> None:
+    market = books.market
+    for account in sorted({trade.buyer, trade.seller}):
+        member = market.accounts[account].member_id
+        if market.members[member] in books.channels:
+            for side in confirmations(market, trade, [account]):
+                books.notify(member, f"trade.{trade.status}", as_dict(side))
