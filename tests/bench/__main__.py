@@ -19,6 +19,7 @@ from pathlib import Path
 
 from tests.bench.access_bench import bench_access
 from tests.bench.call_bench import bench_calls
+from tests.bench.clearing_bench import bench_clearing
 from tests.bench.codec_bench import bench_codec
 from tests.bench.core_bench import bench_core, bench_risk
 from tests.bench.disk_bench import bench_disk
@@ -67,6 +68,7 @@ SECTIONS: dict[str, Bench] = {
     "strangers": lambda report, where, quick: bench_strangers(report, where, quick=quick),
     "encryption": lambda report, where, quick: bench_encryption(report, where, quick=quick),
     "import": lambda report, where, quick: bench_import(report, where, quick=quick),
+    "clearing": lambda report, where, quick: bench_clearing(report, where, quick=quick),
     "access": lambda report, where, quick: bench_access(report, where, quick=quick),
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }

@@ -18,6 +18,7 @@ from exchange.client import (
     UnavailableError,
     new_id,
 )
+from exchange.client.service_calls import SERVICE_NOT_RUNNING
 from exchange.model.units import NS_PER_S
 from exchange.services.clearing import timetable
 from exchange.services.clearing.amounts import text
@@ -123,6 +124,10 @@ class Agent:
         except (RefusedError, InvalidRequestError) as error:
             is_moot = error.reason in _ALREADY_DONE or effect.action == "close"
             outcome.error = "" if is_moot and not effect.legs else error.message
+        except UnavailableError as error:
+            if error.reason != SERVICE_NOT_RUNNING:
+                raise
+            outcome.error = error.message  # payments must not wait for the marketdata service
         except ValueError as error:  # a number beyond the range of its field
             outcome.error = str(error)
         await self._keeper.submit(outcome)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from typing import Any, TypeVar
 
@@ -41,7 +41,8 @@ class Bookkeeper:
         self.changed = asyncio.Event()
         self._books: Books | None = books
         self._progress = asyncio.Condition()
-        self._applying = asyncio.Lock()
+        self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
+        self._limit: Position | None = None
         self._backlog: list[EventBatch] = []
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
@@ -97,22 +98,28 @@ class Bookkeeper:
     async def verify(self) -> pb.VerifyClearingResponse:
         """Stop at the event of an engine snapshot and compare with it."""
         await self.sync()
-        # A caller who gives up must not interrupt an update.
-        return await asyncio.shield(self.ctx.spawn(self._verify()))
-
-    async def _verify(self) -> pb.VerifyClearingResponse:
-        async with self._applying:
+        async with self._verifying, self._paused():
             engine, target = await self.ctx.snapshot()
             while target.seq < self.position.seq:  # taken from a follower that lags
                 await asyncio.sleep(LINGER_MS / 1000)
                 engine, target = await self.ctx.snapshot()
-            while self.position.seq < target.seq:
-                await self._until(self._is_behind)
-                await self._apply(min(self._received, target))
+            self._limit = target
+            await self._notify()
+            await self.reach(target.seq)
             result = await self.look(partial(engine_balances.compare, engine=engine))
         problem = f"{len(result.breaks)} balances differ from the engine: exctl clearing reconcile"
         self.ctx.alarm("reconciliation", problem if result.breaks else "")
         return result
+
+    @asynccontextmanager
+    async def _paused(self) -> AsyncIterator[None]:
+        async with self._applying:
+            self._limit = self.position
+        try:
+            yield
+        finally:
+            self._limit = None
+            await self._notify()
 
     async def _open(self) -> None:
         """Start from a snapshot if the first events are gone and no clearing history is lost."""
@@ -140,12 +147,13 @@ class Bookkeeper:
 
     async def _follow(self) -> None:
         while True:
-            await self._until(self._is_behind)
+            await self._until(lambda: self._goal().seq > self.position.seq)
             async with self._applying:
-                await self._apply(self._received)
+                await self._apply(self._goal())
 
-    def _is_behind(self) -> bool:
-        return self._received.seq > self.position.seq
+    def _goal(self) -> Position:
+        limit = self._limit
+        return limit if limit is not None and limit.seq < self._received.seq else self._received
 
     async def _apply(self, position: Position) -> None:
         batches = [batch for batch in self._backlog if batch.head.last_seq <= position.seq]

@@ -91,6 +91,7 @@ class Lots:
         self._market, self._account = market, account
         self._is_lifo, self._date = False, ""
         self._fraction: Fraction | int = 0
+        self._converted: list[str] = []
         chosen = (entry.detail.split() for entry in entries if entry.kind == "lot selection")
         self._selected = {trade: ids for trade, *ids in chosen}
         rows: Iterable[TradeRow | Entry] = heapq.merge(trades, entries, key=_order)
@@ -122,6 +123,7 @@ class Lots:
             unit, ratio, sold = entry.detail.split()
             self._convert(entry.unit, unit, Fraction(ratio), Fraction(sold), value)
         elif entry.kind == "lot fraction":
+            self._selected[name] = self._converted
             self._add(Lot(name, entry.unit, entry.date, -self._fraction, -value))
         elif entry.value is not None:
             count = len(self.closed)
@@ -151,6 +153,7 @@ class Lots:
 
     def _convert(self, old: str, new: str, ratio: Fraction, sold: Fraction, cash: int) -> None:
         lots = list(self.open.pop(old, OrderedDict()).values())
+        self._converted = [lot.id for lot in lots]
         payment = Lot("", "", "", sum(lot.qty for lot in lots), cash)
         self._fraction = payment.qty * ratio - int(payment.qty * ratio)
         for lot in lots:

@@ -8,6 +8,7 @@ from itertools import islice
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.files.safe_text import csv_line
+from exchange.model.enums import AssetClass
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.books import views
@@ -104,12 +105,14 @@ def _amount(report: Report, unit: str, amount: int) -> Decimal:
 
 
 def _balance(report: Report, unit: str, opening: int, closing: int) -> dict[str, str | Decimal]:
-    currency = report.market.rate(unit)[0]
+    currency, security = report.market.rate(unit)[0], report.market.security(unit)
+    is_future = security and security.asset_class == AssetClass.FUTURE
+    value = 0 if is_future else report.value(unit, closing)
     return {
         "asset": report.market.name(unit),
         "opening": _amount(report, unit, opening),
         "closing": _amount(report, unit, closing),
-        "value": _padded(report, currency, report.money(currency, report.value(unit, closing))),
+        "value": _padded(report, currency, report.money(currency, value)),
         "currency": currency,
     }
 

@@ -1,0 +1,48 @@
+// Buttons that change the books, or move files.
+import { api, ask, html, toast, useRef, useState } from "../kit.js";
+import { token } from "../lib/api.js";
+
+/** `button(label, path, dialog, toBody)` asks and posts; `version` counts the changes made. */
+export function useChanges(allowed) {
+  const [version, setVersion] = useState(0);
+  function button(label, path, dialog, toBody = (values) => values) {
+    async function onSubmit(values, requestId) {
+      toast((await api("POST", `/clearing/${path}`, { ...toBody(values), requestId })).summary);
+      setVersion((old) => old + 1);
+    }
+    const open = () => ask({ title: label, submit: label, ...dialog, onSubmit });
+    return allowed && html`<button onClick=${open}>${label}</button>`;
+  }
+  return [button, version];
+}
+
+export const complain = (error) => toast(error.message, "down");
+
+export function Upload({ label, path, body, onAnswer }) {
+  const input = useRef();
+  function send({ target }) {
+    const reader = new FileReader();
+    reader.onerror = () => complain(reader.error);
+    reader.onload = () =>
+      api("POST", `/clearing/${path}`, { ...body, content: reader.result.split(",")[1] }).then(
+        onAnswer,
+        complain,
+      );
+    reader.readAsDataURL(target.files[0]);
+    target.value = "";
+  }
+  return html`<button onClick=${() => input.current.click()}>${label}</button
+    ><input type="file" hidden ref=${input} onChange=${send} />`;
+}
+
+export async function downloadStatement(query) {
+  const response = await fetch(`/api/v1/clearing/statement?${new URLSearchParams(query)}`, {
+    headers: { Authorization: `Bearer ${token.get()}` },
+  });
+  if (!response.ok) throw new Error((await response.json()).detail);
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(await response.blob());
+  link.download = response.headers.get("Content-Disposition").split('"')[1];
+  link.click();
+  URL.revokeObjectURL(link.href);
+}

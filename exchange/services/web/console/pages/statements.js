@@ -1,0 +1,83 @@
+import { downloadStatement, Upload, useChanges } from "../clearing/buttons.js";
+import { Breaks, Listings } from "../clearing/tables.js";
+import { ask, Empty, html, Panel, useState } from "../kit.js";
+
+const DOCUMENT = [
+  {
+    name: "confirmations",
+    label: "Document",
+    options: { false: "Statement", true: "Trade confirmations" },
+  },
+  { name: "format", label: "Format", options: { pdf: "PDF", csv: "CSV" } },
+  { name: "startDate", label: "From", type: "date", optional: true, half: true },
+  { name: "endDate", label: "To", type: "date", optional: true, half: true },
+];
+const EXERCISE = [
+  { name: "symbol", label: "Option" },
+  { name: "qty", label: "Contracts", type: "decimal" },
+  { name: "abandon", label: "Let them lapse at expiry instead", type: "checkbox" },
+];
+const isSpecific = (values) => !values.method;
+const LOTS = [
+  { name: "method", label: "Method", options: { fifo: "FIFO", lifo: "LIFO", "": "Specific lots" } },
+  { name: "tradeId", label: "Closing trade", when: isSpecific },
+  { name: "lotIds", label: "Lots", placeholder: "T17 T9", when: isSpecific },
+];
+
+function Page({ me }) {
+  const can = (permission) => me.permissions.includes(permission);
+  const [query, setQuery] = useState({ member: me.member });
+  const [breaks, setBreaks] = useState();
+  const [button, version] = useChanges(can("TRADE") && query.member === me.member);
+  const dialog = (title, fields, onSubmit) =>
+    html`<button onClick=${() => ask({ title, submit: title, fields, onSubmit })}>
+      ${title}
+    </button>`;
+  const choose =
+    can("MEMBER_READ") &&
+    dialog(
+      "Choose account",
+      [
+        { name: "member", label: "Member", when: () => can("VENUE_READ") },
+        { name: "account", label: "Account", optional: true },
+      ],
+      (values) => setQuery({ member: me.member, ...values }),
+    );
+  if (!query.member) {
+    return html`<div class="page">
+      <${Panel} title="Statements" wide actions=${choose}
+        ><${Empty}>Choose a member's account to see its results, lots and statements.<//><//
+      >
+    </div>`;
+  }
+  const download = dialog("Download", DOCUMENT, (values) =>
+    downloadStatement({ ...query, ...values }),
+  );
+  const reconcile = html`<${Upload}
+    label="Reconcile a file"
+    path="reconciliations"
+    body=${query}
+    onAnswer=${(answer) => setBreaks(answer.breaks)}
+  />`;
+  const exercise = button("Exercise", "exercises", { fields: EXERCISE }, (v) => ({
+    ...query,
+    ...v,
+  }));
+  const select = button("Select lots", "lot-selections", { fields: LOTS }, (v) => ({
+    ...query,
+    ...v,
+    lotIds: v.lotIds?.match(/\w+/g),
+  }));
+  const panel = (title, names, ...actions) =>
+    html`<${Listings} ...${{ title, names, actions, version, query }} />`;
+  return html`<div class="page">
+    ${panel(`Results of ${Object.values(query).join(" / ")}`, ["Results"], choose, download)}
+    <${Breaks} rows=${breaks} />
+    ${panel("Holdings", ["Balances", "Open lots", "Closed lots"], select, exercise)}
+    ${panel("Activity", ["Obligations", "Trades", "Journal entries", "Entitlements"], reconcile)}
+    ${can("MEMBER_READ") && html`<${Listings} title="Clearing margin" names=${["Exposures"]} query=${{ member: query.member }} />`}
+    <${Listings} title="Corporate actions" names=${["Corporate actions"]} />
+  </div>`;
+}
+
+export default { title: "Statements", order: 20, permission: "ACCOUNT_READ", Page };
