@@ -1,0 +1,57 @@
+"""Count the native engine's instructions per plain command with callgrind.
+
+    python -m tests.bench.instruction_count [--keep-ids] [OTHER_BUILT_CHECKOUT ...]
+
+`--keep-ids` widens this checkout's id window, so that retirement is not counted.
+"""
+
+from __future__ import annotations
+
+import pickle
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from exchange.model.codec import command_records, decode_command, encode_command, encode_entry
+from exchange.model.retirement import IdWindow, SetIdWindow
+from tests.bench.workload import PlainWorkload
+
+PROFILE = Path("var/bench/callgrind.out").absolute()
+REPLAY = """
+import os, pickle, sys
+from exchange.engine.build import build_engine
+engine = build_engine("native")
+for entries in pickle.load(sys.stdin.buffer):
+    os.getppid()
+    for entry in entries:
+        engine.apply(entry)
+"""
+
+
+def count(checkout, setup, entries):
+    PROFILE.parent.mkdir(parents=True, exist_ok=True)
+    tool = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={PROFILE}", "-q"]
+    tool += ["--toggle-collect=lockstep::Engine::apply(*", "--zero-before=getppid"]
+    tape = pickle.dumps([setup, entries])
+    subprocess.run([*tool, sys.executable, "-c", REPLAY], input=tape, cwd=checkout, check=True)
+    return int(re.search(r"totals: (\d+)", PROFILE.read_text())[1])
+
+
+def keeping_ids(first):
+    commands = [decode_command(row) for row in command_records(first)]
+    commands.append(SetIdWindow(IdWindow(10**6, 10**6, 10**6), "window", "bench"))
+    return encode_entry(1, 1, 1, len(commands), b"".join(map(encode_command, commands)))
+
+
+def main(arguments):
+    tape = PlainWorkload(1, 100, 1_000).tape(50_000)
+    for checkout in [*(word for word in arguments if word != "--keep-ids"), "."]:
+        first, *rest = tape.setup
+        if checkout == "." and "--keep-ids" in arguments:
+            first = keeping_ids(first)
+        print(checkout, count(checkout, [first, *rest], tape.entries) // tape.commands)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
