@@ -125,3 +125,8 @@ def test_what_differs_is_told_and_replayed(
     assert f"again: make fuzz REPLAY={path}" in said
     assert fuzz.main(["--replay", str(path)]) == 1
     assert fuzz.main(["--seed", "1"]) == 1
+
+
+def test_earlier_findings_stay_fixed():
+    for path in sorted(Path(__file__).with_name("found").iterdir()):
+        assert not difference_of(read_steps(path)), path.name

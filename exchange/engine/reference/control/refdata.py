@@ -1,6 +1,6 @@
 """R1.2: instruments, members and accounts are created, changed and retired by admin commands.
 
-Names are unique for ever, also those of retired instruments; ids come from counters (R1.4). What
+Names are unique, including those of retired instruments; ids come from counters (R1.4). What
 fields may be is `Instrument.fault()` and `NAME_PATTERN`, here is only when.
 
 What a unit of an instrument is worth changes only while nobody holds it, and its earlier trades are

@@ -95,12 +95,18 @@ class RetiredIds:
         return list(islice(wanted, max(limit, 0)))
 
     def add(
-        self, member_id: int, second: int, record: RetiredId, *, released: bool = False
+        self,
+        member_id: int,
+        second: int,
+        record: RetiredId,
+        *,
+        released: bool = False,
+        starts_run: bool = False,
     ) -> None:
         """Append a record to the member's queue."""
         runs = self.runs.setdefault(member_id, deque())
         is_same = runs and (runs[-1].second, runs[-1].is_released) == (second, released)
-        if not is_same or len(runs[-1].records) == RUN_MAX:
+        if starts_run or not is_same or len(runs[-1].records) == RUN_MAX:
             runs.append(Run(member_id, second, released))
         runs[-1].records.append(record)
         self.counts[member_id] += 1

@@ -33,7 +33,7 @@ VENUE = 0
 """The venue's own account in `cash`; accounts of members count from 1."""
 
 DAY_TRADE_DAYS = 5
-"""Trading days over which day trades count (R8.13; FINRA rule 4210(f)(8)(B))."""
+"""Trading days over which day trades count (R8.13)."""
 
 
 class Holding(msgspec.Struct, gc=False):

@@ -121,8 +121,11 @@ def _run_rows(state: State) -> Iterable[RunRow]:
 
 
 def _load_run(state: State, row: RunRow) -> None:
-    for record in row.records:
-        state.retired.add(row.member_id, row.second, record, released=bool(row.is_released))
+    # Two runs of one second look alike once both are released, but must stay apart.
+    for n, record in enumerate(row.records):
+        state.retired.add(
+            row.member_id, row.second, record, released=bool(row.is_released), starts_run=n == 0
+        )
 
 
 RETIREMENT_SECTIONS: tuple[Section, ...] = (

@@ -51,11 +51,11 @@ class RetiredIds {
   }
   // Appends a record, which can be found by its key after `flush`.
   [[gnu::always_inline]] void add(uint32_t member_id, uint64_t second, const RetiredId& r,
-                                  bool is_released = false) {
+                                  bool is_released = false, bool starts_run = false) {
     if (member_id >= queues_.size() || !queues_[member_id]) [[unlikely]] add_queue(member_id);
     Queue& q = *queues_[member_id];
     Run* run = q.first == q.end ? nullptr : &q.runs.back();
-    if (!run || run->second != second || run->count == kRunMax ||
+    if (starts_run || !run || run->second != second || run->count == kRunMax ||
         (q.released == q.end) != is_released) [[unlikely]]
       run = &q.runs.emplace_back(second, 0);
     ++run->count;

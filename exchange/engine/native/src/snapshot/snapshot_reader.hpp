@@ -204,7 +204,8 @@ class SnapshotReader {
     });
     section<RunRow>([&](const RunRow& r) {
       known(s.member(r.member_id), "member");
-      for (const RetiredId& id : r.records) s.retired.add(r.member_id, r.second, id, r.is_released);
+      for (const RetiredId& id : r.records)
+        s.retired.add(r.member_id, r.second, id, r.is_released, &id == &r.records.front());
     });
     s.retired.flush();
   }
