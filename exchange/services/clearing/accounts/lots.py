@@ -139,7 +139,7 @@ class Lots:
             lot = lots[next(selected, "") or next(reversed(lots) if self._is_lifo else iter(lots))]
             if (lot.qty > 0) == (new.qty > 0):
                 break
-            qty = lot.qty if abs(lot.qty) <= abs(new.qty) else -new.qty
+            qty = min(lot.qty, -new.qty) if lot.qty > 0 else max(lot.qty, -new.qty)
             self._close(lot, qty, -_take(new, -qty))
             if not lot.qty:
                 del lots[lot.id]

@@ -72,8 +72,8 @@ class History:
     def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
         """Journal rows by id; with `movements`, only those that change a balance."""
         only = [JOURNAL.c.amount != "0"] if movements else []
-        for *head, amount, value in self._select(JOURNAL, selection, "account", only=only):
-            yield Entry._make((*head, int(amount), value and int(value)))
+        for row in self._select(JOURNAL, selection, "account", only=only):
+            yield Entry._make((*row[:-2], int(row.amount), row.value and int(row.value)))
 
     def obligations(self, selection: Selection, **equal: int) -> list[Obligation]:
         """Closed obligations by id. Filters of 0 are ignored."""
@@ -108,10 +108,10 @@ class History:
             query = query.where(key < after if wanted.newest_first else key > after)
         if wanted.start or wanted.end:
             query = query.where(table.c.date.between(wanted.start, wanted.end or "9999"))
-        order = sa.desc("id") if wanted.newest_first else sa.asc("id")
+        order: Any = sa.desc("id") if wanted.newest_first else sa.asc("id")
         if wanted.accounts is None:
             return self._execute(query.order_by(order).limit(wanted.limit))
-        ids = sa.bindparam("ids", list(wanted.accounts), expanding=True, literal_execute=True)
+        ids: Any = sa.bindparam("ids", list(wanted.accounts), expanding=True, literal_execute=True)
         # One ordered index scan per owner column; with OR, every page would sort all matches.
         scans = [
             query.where(table.c[name].in_(ids)).order_by(order).limit(wanted.limit)
