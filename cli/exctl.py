@@ -15,6 +15,8 @@ HERE = "cli.commands."
 TABLE = {
     "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
     "capacity": Lazy(HERE + "operations.capacity", "capacity", "Memory, tables and the id window."),
+    "latency": Lazy(HERE + "operations.latency", "latency", "Order latency by stage."),
+    "fairness": Lazy(HERE + "operations.latency", "fairness", "Speed bump and delay per member."),
     "record": Lazy(HERE + "operations.record", "record", "Replicated key-value records."),
     "cluster": Lazy(HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),

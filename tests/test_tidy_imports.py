@@ -65,6 +65,7 @@ ROOMS: dict[str, tuple[str, ...]] = {
     ),
     "exchange.node": ANYTHING,  # the composition root
     "exchange.node.process": (
+        "exchange.errors",
         "exchange",
         "exchange.config",
     ),

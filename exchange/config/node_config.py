@@ -177,6 +177,48 @@ class ClockConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     period_s: Annotated[float, msgspec.Meta(ge=0.1, le=60)] = 5.0
 
 
+class OuchConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """OUCH 4.2 order entry. It uses TLS if `[tls]` is set, which it must be beyond loopback.
+
+    Attributes:
+        listen: HOST:PORT; "" = off. "auto" = loopback, 200 above the API's port or any free one.
+        cancel_on_disconnect: cancel the orders of a connection when it ends, also by failover.
+        inline_commit: an idle single node writes and matches on the thread that read the order.
+        connections: most sessions; as many again may be waiting to log in.
+    """
+
+    listen: str = ""
+    cancel_on_disconnect: bool = True
+    inline_commit: bool = True
+    connections: Positive = 256
+
+
+class CpuConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where and how the node's process runs.
+
+    Attributes:
+        cores: pin it to these, such as "2-5,8"; "" = any.
+        numa_node: pin it to the cores of this NUMA node, whose memory it then prefers.
+        busy_poll_us: after a command, poll the sockets for this long instead of sleeping.
+    """
+
+    cores: str = ""
+    numa_node: Annotated[int, msgspec.Meta(ge=0)] | None = None
+    busy_poll_us: Annotated[int, msgspec.Meta(ge=0, le=60_000_000)] = 0
+
+
+def parse_cores(text: str) -> set[int]:
+    """The numbers in a list such as "2-5,8". Raises OperatorFault."""
+    cores: set[int] = set()
+    for part in text.replace(",", " ").split():
+        found = re.fullmatch(r"(\d{1,4})(?:-(\d{1,4}))?", part)
+        span = range(int(found[1]), int(found[2] or found[1]) + 1) if found else ()
+        if not span:
+            raise OperatorFault(f'cpu.cores = {text!r} must be a list such as "2-5,8"')
+        cores.update(span)
+    return cores
+
+
 class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Faults on purpose, for tests; refused unless everything is on the loopback.
 
@@ -226,6 +268,8 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     chaos: ChaosConfig = ChaosConfig()
     encryption: EncryptionConfig = EncryptionConfig()
     clock: ClockConfig = ClockConfig()
+    ouch: OuchConfig = OuchConfig()
+    cpu: CpuConfig = CpuConfig()
 
     def listen_address(self) -> tuple[str, int]:
         """Host and port of the API. Raises OperatorFault if `listen` is not HOST:PORT."""
@@ -321,6 +365,8 @@ def check_config(config: NodeConfig) -> None:
                 f"listen = {config.listen!r} is reachable from outside and has no TLS; set "
                 "tls.certificate_file and tls.key_file"
             )
+    _check_ouch(config.ouch.listen, tls)
+    parse_cores(config.cpu.cores)
     _check_limits(config.limits)
     _check_retention(config.retention)
     if config.cluster is not None:
@@ -329,6 +375,16 @@ def check_config(config: NodeConfig) -> None:
     if config.chaos != ChaosConfig() and not on_loopback:
         raise OperatorFault(
             "chaos is for tests: every address of node and cluster must be loopback"
+        )
+
+
+def _check_ouch(listen: str, tls: TlsConfig) -> None:
+    if listen in {"", "auto"} or is_loopback(parse_address("ouch.listen", listen)[0]):
+        return
+    if not tls.certificate_file:
+        raise OperatorFault(
+            f"ouch.listen = {listen!r} is reachable from outside and has no TLS; set "
+            "tls.certificate_file and tls.key_file"
         )
 
 

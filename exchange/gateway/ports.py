@@ -11,7 +11,8 @@ from exchange.errors import ExchangeError, NotServing
 from exchange.feeds.directory import Directory
 from exchange.feeds.projections import Projections
 from exchange.ledger.ledger import Ledger
-from exchange.model.batch import Outcome
+from exchange.model.batch import EventBatch, Outcome
+from exchange.sequencer.latency import Latencies
 
 T = TypeVar("T")
 
@@ -155,6 +156,9 @@ class StatusCore(Protocol):
 class Core(StatusCore, Protocol):
     """The node as the gateway sees it. All calls are made on the event loop thread."""
 
+    latencies: Latencies
+    on_batch: Callable[[EventBatch], None] | None
+
     @property
     def directory(self) -> Directory:
         """Names and ids, as of `applied_index`."""
@@ -193,8 +197,12 @@ class Core(StatusCore, Protocol):
         failed: Callable[[ExchangeError], None],
         *,
         owner: int = 0,
+        inline: bool = False,
     ) -> None:
-        """As `submit`, but one of two functions is told: once, soon, on the event loop thread."""
+        """As `submit`, but one of two functions is told: once, soon, on the event loop thread.
+
+        `inline`, on a single node only, lets that thread write and apply the entry itself.
+        """
 
     async def until_leased(self) -> None:
         """Return once commands are taken here, or it is no use to wait for that."""

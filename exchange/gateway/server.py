@@ -25,6 +25,7 @@ from exchange.api.v1 import (
     asset_service_pb2,
     cluster_service_pb2,
     dark_service_pb2,
+    latency_service_pb2,
     ledger_service_pb2,
     market_data_service_pb2,
     order_service_pb2,
@@ -58,6 +59,7 @@ from exchange.gateway.services.asset_servicer import AssetServicer
 from exchange.gateway.services.cluster_servicer import ClusterServicer
 from exchange.gateway.services.dark_servicer import DarkServicer
 from exchange.gateway.services.event_servicer import EventServicer
+from exchange.gateway.services.latency_servicer import LatencyServicer
 from exchange.gateway.services.ledger_servicer import LedgerServicer
 from exchange.gateway.services.live_reader import HEARTBEAT_S
 from exchange.gateway.services.market_data_servicer import MarketDataServicer
@@ -112,6 +114,7 @@ MARKET_MODULES: tuple[Any, ...] = (
     dark_service_pb2,
     asset_service_pb2,
     record_service_pb2,
+    latency_service_pb2,
     ledger_service_pb2,
 )
 
@@ -313,7 +316,7 @@ def _market_services(
     market_data = MarketDataServicer(core, codec, heartbeat_s=heartbeat_s)
     trading, reading = Audience.TRADING, Audience.READING
     references = ReferenceDataServicer(core)
-    admin = AdminServicer(core)
+    admin, stages = AdminServicer(core), LatencyServicer(core)
     dark = DarkServicer(core, heartbeat_s=heartbeat_s)
     return (
         Bound(_service(order_service_pb2, "OrderService"), orders, trading),
@@ -325,6 +328,7 @@ def _market_services(
         Bound(_service(asset_service_pb2, "AssetService"), AssetServicer(core), trading),
         Bound(_service(record_service_pb2, "RecordService"), RecordServicer(core), trading),
         Bound(_service(ledger_service_pb2, "LedgerService"), LedgerServicer(core), reading),
+        Bound(_service(latency_service_pb2, "LatencyService"), stages, trading, for_operators=True),
     )
 
 

@@ -35,6 +35,7 @@ from exchange.node.data.node_identity import is_of_cluster
 from exchange.node.data.open_data import open_data
 from exchange.node.market.core import MarketCore
 from exchange.node.market.host import MarketHost, Surroundings
+from exchange.node.process.affinity import pin
 from exchange.node.process.allocator import keep_memory
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
 from exchange.sequencer.recovery import RecoveryReport
@@ -264,6 +265,7 @@ def serve(
     keep_memory()
     raise_open_files()
     try:
+        pin(config.cpu)
         uvloop.run(_serve(config, on_started, source, before_stop))
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")

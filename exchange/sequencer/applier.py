@@ -9,6 +9,7 @@ which comes the other way, waits for neither.
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
@@ -131,7 +132,9 @@ class Applier:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 
     def _feed(self, draft: Draft) -> Applied:
+        draft.times.committed = time.monotonic_ns()
         batch = EventBatch(self._engine.apply(draft.entry))
+        draft.times.matched = time.monotonic_ns()
         timer_ns = self._engine.next_timer_ns()
         head = batch.head
         check(

@@ -41,6 +41,9 @@ WORKERS = 2
 LENT_COMMANDS = 64
 """A thread of the log applies at most so many commands itself: more would keep it from the log."""
 
+INLINE_WRITE_NS = 2_000_000
+"""After a slower write the next one is left to a worker, so that the event loop does not wait."""
+
 RUN_COMMANDS = 64
 """Entries out of the log are delivered together until they have so many commands. One by one, two
 threads would pass the interpreter to and fro for each."""
@@ -101,6 +104,7 @@ class Committer:
         self._writing = self._applying = NOBODY  # identity of the thread that has the duty
         self._is_open = True
         self._has_failed = False
+        self._has_timer_lapsed = False  # a worker rests without a timeout, relying on the writer
         self._stop_by = 0.0
         log.listen(self._look_again, self._lend)
         if self._writer.view.role == PRIMARY:
@@ -110,8 +114,8 @@ class Committer:
         """Begin to write and apply entries."""
         self._workers.start()
 
-    def submit(self, submission: Submission) -> None:
-        """Queue a submission; any thread.
+    def submit(self, submission: Submission, *, wake: bool = True) -> None:
+        """Queue a submission; any thread. Without `wake`, `commit_inline` must follow.
 
         Raises as `Sequencer.admit`; NotLeader on a node that does not lead, NotServing if closed.
         """
@@ -119,8 +123,39 @@ class Committer:
             if not self._is_open:
                 raise NotServing("STOPPING", "this node is stopping and takes no more commands")
             self._writer.admit(submission)
-            if not self._writing:
+            if wake and not self._writing:
                 self._workers.call_one()
+
+    def commit_inline(self) -> None:
+        """Write and apply a short entry on this thread if all is idle, else wake a worker.
+
+        Only for a log whose `append` waits for nothing but the local disk.
+        """
+        me, writer = threading.get_ident(), self._writer
+        try:
+            with self._lock:
+                is_idle = (
+                    self._is_open
+                    and not (self._writing or self._applying)
+                    and self._log.view is writer.view
+                    and self._sequencer.pending_commands <= LENT_COMMANDS
+                    and writer.last_write_ns < INLINE_WRITE_NS
+                )
+                draft = writer.draft(self._applier.timer_ns)[0] if is_idle else None
+                if draft is None:
+                    self._workers.call_one()
+                    return
+                self._writing = me
+            writer.write(draft)
+        except BaseException as error:  # outermost: as in `_work`
+            self._fail(error)
+            return
+        with self._lock:
+            self._lay_down(me)
+            if self._has_timer_lapsed:
+                self._has_timer_lapsed = False
+                self._workers.call_one()
+        self._lend()
 
     def release(self, applied: Applied) -> None:
         """An entry was delivered: its room in the queues is free again; any thread."""
@@ -177,6 +212,7 @@ class Committer:
                     self._call_writer()
                     return committed
                 draft, timeout_s = None, None
+                self._has_timer_lapsed = bool(self._writing)
                 if not self._writing:
                     draft, timeout_s = writer.draft(applier.timer_ns)
                 if draft is not None:
@@ -184,7 +220,8 @@ class Committer:
                     return draft
                 if not self._is_open and not (self._writing or self._applying):
                     left_s = self._stop_by - time.monotonic()
-                    if writer.oldest is None or left_s <= 0:
+                    is_drained = writer.oldest is None and self._sequencer.delays.due_ns is None
+                    if is_drained or left_s <= 0:
                         writer.give_up()
                         return None
                     timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)

@@ -10,6 +10,7 @@ admitted submission is in exactly one entry, whole.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
@@ -19,7 +20,11 @@ import msgspec
 from exchange.errors import ClientFault, ExchangeError, Overloaded
 from exchange.model.batch import Outcome
 from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX, encode_entry
+from exchange.model.command import CommandKind
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.sequencer.delay_line import DelayLine
+
+_LAST_ORDER_KIND = CommandKind.REPLACE_ORDER_WITH_TERMS.value
 
 
 class Bounds(NamedTuple):
@@ -47,6 +52,7 @@ class Submission(msgspec.Struct, frozen=True):
     One of the two is called once, on the thread that delivers: `done` with what became of them, or
     `failed` if this node cannot tell (OutcomeUnknown) or never wrote them (NotServing).
     `owner` is the member whose room they take; 0 = an operator or the exchange itself.
+    `arrived_ns` is monotonic.
     """
 
     body: bytes
@@ -54,6 +60,22 @@ class Submission(msgspec.Struct, frozen=True):
     done: Callable[[Outcome], None]
     failed: Callable[[ExchangeError], None]
     owner: int = 0
+    arrived_ns: int = 0
+
+    @property
+    def is_order_entry(self) -> bool:
+        """Whether it holds a member's orders, replaces or cancels."""
+        return bool(self.owner and self.body) and self.body[2] <= _LAST_ORDER_KIND
+
+
+class StageTimes(msgspec.Struct, gc=False):
+    """When an entry passed each stage on this node, in monotonic nanoseconds."""
+
+    sequenced: int = 0
+    written: int = 0
+    committed: int = 0
+    matched: int = 0
+    answered: int = 0
 
 
 class Draft(msgspec.Struct, frozen=True):
@@ -67,6 +89,7 @@ class Draft(msgspec.Struct, frozen=True):
     entry: bytes
     command_count: int
     submissions: list[tuple[Submission, int]]
+    times: StageTimes = msgspec.field(default_factory=StageTimes)
 
 
 class _Share:
@@ -99,6 +122,7 @@ class Sequencer:
         self.epoch = epoch
         self._bounds = bounds
         self._waiting: deque[Submission] = deque()
+        self.delays = DelayLine()
         self._shares: dict[int, _Share] = {}
         self.pending_commands = 0
         self.pending_bytes = 0
@@ -111,7 +135,7 @@ class Sequencer:
     @property
     def is_waiting(self) -> bool:
         """Whether something waits for the next draft."""
-        return bool(self._waiting)
+        return bool(self._waiting) or self.delays.due_ns is not None
 
     def lead(
         self, *, next_index: int, last_ts_ns: int, epoch: int, first: Submission | None
@@ -130,6 +154,7 @@ class Sequencer:
 
     def drop(self) -> list[Submission]:
         """Take out everything that waits: it was never written."""
+        self.end_delays(math.inf)
         dropped = list(self._waiting)
         self._waiting.clear()
         for submission in dropped:
@@ -174,7 +199,12 @@ class Sequencer:
                 share = self._shares[submission.owner] = _Share()
             share.commands += submission.command_count
             share.bytes += size
-        self._waiting.append(submission)
+        if not self.delays.hold(submission):
+            self._waiting.append(submission)
+
+    def end_delays(self, monotonic_ns: float) -> None:
+        """Queue the held submissions that are due."""
+        self._waiting.extend(self.delays.release(monotonic_ns))
 
     def _free(self, submission: Submission) -> None:
         size = len(submission.body)

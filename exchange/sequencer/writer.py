@@ -7,6 +7,7 @@ thread at a time: so entries are written in the order of their drafts.
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 
@@ -45,6 +46,7 @@ class Writer:
         first_of_epoch: Callable[[int], Submission] | None,
     ) -> None:
         self.view = log.view
+        self.last_write_ns = 0
         self._sequencer = sequencer
         self._log = log
         self._clock = clock
@@ -71,13 +73,19 @@ class Writer:
             return None, None
         if self._in_flight and timer_ns is not None and self._sequencer.last_ts_ns >= timer_ns:
             timer_ns = None  # an entry on its way moves the time past it already
+        steady_ns = time.monotonic_ns()
+        self._sequencer.end_delays(steady_ns)
         now_ns = self._clock.now_ns()
         draft = self._sequencer.draft(now_ns, timer_ns)
         if draft is not None:
             # Noted before it is written: it may be committed, by the others, while it is written.
             self._in_flight.append(draft)
             self._in_flight_bytes += len(draft.entry)
+            draft.times.sequenced = steady_ns
             return draft, None
+        if (due_ns := self._sequencer.delays.due_ns) is not None:
+            due_ns += now_ns - steady_ns
+            timer_ns = due_ns if timer_ns is None else min(timer_ns, due_ns)
         if timer_ns is None:
             return None, None
         return None, min(max(timer_ns - now_ns, 0) / 1e9, CLOCK_RECHECK_S)
@@ -88,6 +96,8 @@ class Writer:
     def write(self, draft: Draft) -> None:
         """Append what `draft` gave; durable here on return. The duty: without the lock."""
         if self._log.append([(draft.log_index, draft.entry)]):
+            draft.times.written = time.monotonic_ns()
+            self.last_write_ns = draft.times.written - draft.times.sequenced
             return
         with self._lock:
             self._in_flight.pop()

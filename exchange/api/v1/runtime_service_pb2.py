@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import common_pb2 as exchange_dot_api_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runtime_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\"b\n\x16SubscribeEventsRequest\x12\x11\n\tafter_seq\x18\x01 \x01(\x04\x12\x13\n\x0b\x61\x66ter_ts_ns\x18\x02 \x01(\x03\x12\r\n\x05kinds\x18\x03 \x03(\r\x12\x11\n\tlinger_ms\x18\x04 \x01(\r\"\x9c\x01\n\x17SubscribeEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0b\n\x03seq\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0f\n\x07\x62\x61tches\x18\x04 \x03(\x0c\x12\x10\n\x08\x66ragment\x18\x05 \x01(\x0c\x12\x11\n\theartbeat\x18\x06 \x01(\x08\"\x95\x01\n\x1cSubscribeAccessEventsRequest\x12G\n\x05\x61\x66ter\x18\x01 \x03(\x0b\x32\x38.exchange.api.v1.SubscribeAccessEventsRequest.AfterEntry\x1a,\n\nAfterEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"~\n\x1dSubscribeAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x06\x65vents\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"n\n\x10HeartbeatRequest\x12\x10\n\x08instance\x18\x01 \x01(\t\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12\x16\n\x0etokens_version\x18\x03 \x01(\t\"\xbb\x01\n\x11HeartbeatResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x10\n\x08last_seq\x18\x03 \x01(\x04\x12\x11\n\tauth_mode\x18\x04 \x01(\t\x12\x16\n\x0etokens_version\x18\x05 \x01(\t\x12*\n\x06tokens\x18\x06 \x03(\x0b\x32\x1a.exchange.api.v1.TokenHash\"\x15\n\x13ListServicesRequest\"\xf4\x01\n\x14ListServicesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12G\n\tconsumers\x18\x03 \x03(\x0b\x32\x34.exchange.api.v1.ListServicesResponse.ConsumersEntry\x1a\x30\n\x0e\x43onsumersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"C\n\x10HoldLeaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x0f\n\x07release\x18\x03 \x01(\x08\"z\n\x11HoldLeaseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\x04\x12\x13\n\x0b\x64uration_ms\x18\x04 \x01(\r\"I\n\x19ReportAccessEventsRequest\x12,\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"M\n\x1aReportAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\"I\n\x16VerifySignatureRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07payload\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\"Z\n\x17VerifySignatureResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06secret\x18\x02 \x01(\t\"7\n\tTokenHash\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x0e\n\x06sha256\x18\x03 \x01(\t\"\xb1\x02\n\rServiceStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07healthy\x18\x04 \x01(\x08\x12@\n\tendpoints\x18\x05 \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.EndpointsEntry\x12\x10\n\x03seq\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nlag_events\x18\x07 \x01(\x04\x12\x0e\n\x06\x61larms\x18\x08 \x03(\t\x12\x0b\n\x03pid\x18\t \x01(\r\x12\x0f\n\x07version\x18\n \x01(\t\x12\x10\n\x08restarts\x18\x0b \x01(\r\x1a\x30\n\x0e\x45ndpointsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x06\n\x04_seq\"\x95\x02\n\x0b\x41\x63\x63\x65ssEvent\x12\x0e\n\x06log_id\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06member\x18\x06 \x01(\t\x12\x0c\n\x04role\x18\x07 \x01(\t\x12\x12\n\ncredential\x18\x08 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\t \x01(\t\x12\x0f\n\x07gateway\x18\n \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x0b \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x0c \x01(\t\x12\x11\n\tlog_index\x18\r \x01(\x04\x12\x18\n\x10\x66irst_command_no\x18\x0e \x01(\r\x12\x15\n\rcommand_count\x18\x0f \x01(\r2\xf0\x01\n\x0c\x45ventService\x12\x66\n\x0fSubscribeEvents\x12\'.exchange.api.v1.SubscribeEventsRequest\x1a(.exchange.api.v1.SubscribeEventsResponse0\x01\x12x\n\x15SubscribeAccessEvents\x12-.exchange.api.v1.SubscribeAccessEventsRequest\x1a..exchange.api.v1.SubscribeAccessEventsResponse0\x01\x32\xea\x03\n\x0eRuntimeService\x12R\n\tHeartbeat\x12!.exchange.api.v1.HeartbeatRequest\x1a\".exchange.api.v1.HeartbeatResponse\x12[\n\x0cListServices\x12$.exchange.api.v1.ListServicesRequest\x1a%.exchange.api.v1.ListServicesResponse\x12R\n\tHoldLease\x12!.exchange.api.v1.HoldLeaseRequest\x1a\".exchange.api.v1.HoldLeaseResponse\x12m\n\x12ReportAccessEvents\x12*.exchange.api.v1.ReportAccessEventsRequest\x1a+.exchange.api.v1.ReportAccessEventsResponse\x12\x64\n\x0fVerifySignature\x12\'.exchange.api.v1.VerifySignatureRequest\x1a(.exchange.api.v1.VerifySignatureResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runtime_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\"b\n\x16SubscribeEventsRequest\x12\x11\n\tafter_seq\x18\x01 \x01(\x04\x12\x13\n\x0b\x61\x66ter_ts_ns\x18\x02 \x01(\x03\x12\r\n\x05kinds\x18\x03 \x03(\r\x12\x11\n\tlinger_ms\x18\x04 \x01(\r\"\x9c\x01\n\x17SubscribeEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0b\n\x03seq\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0f\n\x07\x62\x61tches\x18\x04 \x03(\x0c\x12\x10\n\x08\x66ragment\x18\x05 \x01(\x0c\x12\x11\n\theartbeat\x18\x06 \x01(\x08\"\x95\x01\n\x1cSubscribeAccessEventsRequest\x12G\n\x05\x61\x66ter\x18\x01 \x03(\x0b\x32\x38.exchange.api.v1.SubscribeAccessEventsRequest.AfterEntry\x1a,\n\nAfterEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"~\n\x1dSubscribeAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x06\x65vents\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"n\n\x10HeartbeatRequest\x12\x10\n\x08instance\x18\x01 \x01(\t\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12\x16\n\x0etokens_version\x18\x03 \x01(\t\"\xd2\x01\n\x11HeartbeatResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x10\n\x08last_seq\x18\x03 \x01(\x04\x12\x11\n\tauth_mode\x18\x04 \x01(\t\x12\x16\n\x0etokens_version\x18\x05 \x01(\t\x12*\n\x06tokens\x18\x06 \x03(\x0b\x32\x1a.exchange.api.v1.TokenHash\x12\x15\n\rouch_endpoint\x18\x07 \x01(\t\"\x15\n\x13ListServicesRequest\"\xf4\x01\n\x14ListServicesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12G\n\tconsumers\x18\x03 \x03(\x0b\x32\x34.exchange.api.v1.ListServicesResponse.ConsumersEntry\x1a\x30\n\x0e\x43onsumersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"C\n\x10HoldLeaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x0f\n\x07release\x18\x03 \x01(\x08\"z\n\x11HoldLeaseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\x04\x12\x13\n\x0b\x64uration_ms\x18\x04 \x01(\r\"I\n\x19ReportAccessEventsRequest\x12,\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"M\n\x1aReportAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\"I\n\x16VerifySignatureRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07payload\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\"Z\n\x17VerifySignatureResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06secret\x18\x02 \x01(\t\"7\n\tTokenHash\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x0e\n\x06sha256\x18\x03 \x01(\t\"\xb1\x02\n\rServiceStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07healthy\x18\x04 \x01(\x08\x12@\n\tendpoints\x18\x05 \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.EndpointsEntry\x12\x10\n\x03seq\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nlag_events\x18\x07 \x01(\x04\x12\x0e\n\x06\x61larms\x18\x08 \x03(\t\x12\x0b\n\x03pid\x18\t \x01(\r\x12\x0f\n\x07version\x18\n \x01(\t\x12\x10\n\x08restarts\x18\x0b \x01(\r\x1a\x30\n\x0e\x45ndpointsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x06\n\x04_seq\"\xac\x02\n\x0b\x41\x63\x63\x65ssEvent\x12\x0e\n\x06log_id\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06member\x18\x06 \x01(\t\x12\x0c\n\x04role\x18\x07 \x01(\t\x12\x12\n\ncredential\x18\x08 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\t \x01(\t\x12\x0f\n\x07gateway\x18\n \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x0b \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x0c \x01(\t\x12\x11\n\tlog_index\x18\r \x01(\x04\x12\x18\n\x10\x66irst_command_no\x18\x0e \x01(\r\x12\x15\n\rcommand_count\x18\x0f \x01(\r\x12\x15\n\rarrival_ts_ns\x18\x10 \x01(\x03\x32\xf0\x01\n\x0c\x45ventService\x12\x66\n\x0fSubscribeEvents\x12\'.exchange.api.v1.SubscribeEventsRequest\x1a(.exchange.api.v1.SubscribeEventsResponse0\x01\x12x\n\x15SubscribeAccessEvents\x12-.exchange.api.v1.SubscribeAccessEventsRequest\x1a..exchange.api.v1.SubscribeAccessEventsResponse0\x01\x32\xea\x03\n\x0eRuntimeService\x12R\n\tHeartbeat\x12!.exchange.api.v1.HeartbeatRequest\x1a\".exchange.api.v1.HeartbeatResponse\x12[\n\x0cListServices\x12$.exchange.api.v1.ListServicesRequest\x1a%.exchange.api.v1.ListServicesResponse\x12R\n\tHoldLease\x12!.exchange.api.v1.HoldLeaseRequest\x1a\".exchange.api.v1.HoldLeaseResponse\x12m\n\x12ReportAccessEvents\x12*.exchange.api.v1.ReportAccessEventsRequest\x1a+.exchange.api.v1.ReportAccessEventsResponse\x12\x64\n\x0fVerifySignature\x12\'.exchange.api.v1.VerifySignatureRequest\x1a(.exchange.api.v1.VerifySignatureResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -51,35 +51,35 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_HEARTBEATREQUEST']._serialized_start=627
   _globals['_HEARTBEATREQUEST']._serialized_end=737
   _globals['_HEARTBEATRESPONSE']._serialized_start=740
-  _globals['_HEARTBEATRESPONSE']._serialized_end=927
-  _globals['_LISTSERVICESREQUEST']._serialized_start=929
-  _globals['_LISTSERVICESREQUEST']._serialized_end=950
-  _globals['_LISTSERVICESRESPONSE']._serialized_start=953
-  _globals['_LISTSERVICESRESPONSE']._serialized_end=1197
-  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_start=1149
-  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_end=1197
-  _globals['_HOLDLEASEREQUEST']._serialized_start=1199
-  _globals['_HOLDLEASEREQUEST']._serialized_end=1266
-  _globals['_HOLDLEASERESPONSE']._serialized_start=1268
-  _globals['_HOLDLEASERESPONSE']._serialized_end=1390
-  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_start=1392
-  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_end=1465
-  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_start=1467
-  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_end=1544
-  _globals['_VERIFYSIGNATUREREQUEST']._serialized_start=1546
-  _globals['_VERIFYSIGNATUREREQUEST']._serialized_end=1619
-  _globals['_VERIFYSIGNATURERESPONSE']._serialized_start=1621
-  _globals['_VERIFYSIGNATURERESPONSE']._serialized_end=1711
-  _globals['_TOKENHASH']._serialized_start=1713
-  _globals['_TOKENHASH']._serialized_end=1768
-  _globals['_SERVICESTATUS']._serialized_start=1771
-  _globals['_SERVICESTATUS']._serialized_end=2076
-  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_start=2020
-  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_end=2068
-  _globals['_ACCESSEVENT']._serialized_start=2079
-  _globals['_ACCESSEVENT']._serialized_end=2356
-  _globals['_EVENTSERVICE']._serialized_start=2359
-  _globals['_EVENTSERVICE']._serialized_end=2599
-  _globals['_RUNTIMESERVICE']._serialized_start=2602
-  _globals['_RUNTIMESERVICE']._serialized_end=3092
+  _globals['_HEARTBEATRESPONSE']._serialized_end=950
+  _globals['_LISTSERVICESREQUEST']._serialized_start=952
+  _globals['_LISTSERVICESREQUEST']._serialized_end=973
+  _globals['_LISTSERVICESRESPONSE']._serialized_start=976
+  _globals['_LISTSERVICESRESPONSE']._serialized_end=1220
+  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_start=1172
+  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_end=1220
+  _globals['_HOLDLEASEREQUEST']._serialized_start=1222
+  _globals['_HOLDLEASEREQUEST']._serialized_end=1289
+  _globals['_HOLDLEASERESPONSE']._serialized_start=1291
+  _globals['_HOLDLEASERESPONSE']._serialized_end=1413
+  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_start=1415
+  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_end=1488
+  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_start=1490
+  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_end=1567
+  _globals['_VERIFYSIGNATUREREQUEST']._serialized_start=1569
+  _globals['_VERIFYSIGNATUREREQUEST']._serialized_end=1642
+  _globals['_VERIFYSIGNATURERESPONSE']._serialized_start=1644
+  _globals['_VERIFYSIGNATURERESPONSE']._serialized_end=1734
+  _globals['_TOKENHASH']._serialized_start=1736
+  _globals['_TOKENHASH']._serialized_end=1791
+  _globals['_SERVICESTATUS']._serialized_start=1794
+  _globals['_SERVICESTATUS']._serialized_end=2099
+  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_start=2043
+  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_end=2091
+  _globals['_ACCESSEVENT']._serialized_start=2102
+  _globals['_ACCESSEVENT']._serialized_end=2402
+  _globals['_EVENTSERVICE']._serialized_start=2405
+  _globals['_EVENTSERVICE']._serialized_end=2645
+  _globals['_RUNTIMESERVICE']._serialized_start=2648
+  _globals['_RUNTIMESERVICE']._serialized_end=3138
 # @@protoc_insertion_point(module_scope)

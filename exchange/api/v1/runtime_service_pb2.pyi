@@ -67,20 +67,22 @@ class HeartbeatRequest(_message.Message):
     def __init__(self, instance: _Optional[str] = ..., services: _Optional[_Iterable[_Union[ServiceStatus, _Mapping]]] = ..., tokens_version: _Optional[str] = ...) -> None: ...
 
 class HeartbeatResponse(_message.Message):
-    __slots__ = ("header", "role", "last_seq", "auth_mode", "tokens_version", "tokens")
+    __slots__ = ("header", "role", "last_seq", "auth_mode", "tokens_version", "tokens", "ouch_endpoint")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LAST_SEQ_FIELD_NUMBER: _ClassVar[int]
     AUTH_MODE_FIELD_NUMBER: _ClassVar[int]
     TOKENS_VERSION_FIELD_NUMBER: _ClassVar[int]
     TOKENS_FIELD_NUMBER: _ClassVar[int]
+    OUCH_ENDPOINT_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     role: str
     last_seq: int
     auth_mode: str
     tokens_version: str
     tokens: _containers.RepeatedCompositeFieldContainer[TokenHash]
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., role: _Optional[str] = ..., last_seq: _Optional[int] = ..., auth_mode: _Optional[str] = ..., tokens_version: _Optional[str] = ..., tokens: _Optional[_Iterable[_Union[TokenHash, _Mapping]]] = ...) -> None: ...
+    ouch_endpoint: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., role: _Optional[str] = ..., last_seq: _Optional[int] = ..., auth_mode: _Optional[str] = ..., tokens_version: _Optional[str] = ..., tokens: _Optional[_Iterable[_Union[TokenHash, _Mapping]]] = ..., ouch_endpoint: _Optional[str] = ...) -> None: ...
 
 class ListServicesRequest(_message.Message):
     __slots__ = ()
@@ -199,7 +201,7 @@ class ServiceStatus(_message.Message):
     def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ...) -> None: ...
 
 class AccessEvent(_message.Message):
-    __slots__ = ("log_id", "number", "ts_ns", "kind", "principal", "member", "role", "credential", "address", "gateway", "action", "detail", "log_index", "first_command_no", "command_count")
+    __slots__ = ("log_id", "number", "ts_ns", "kind", "principal", "member", "role", "credential", "address", "gateway", "action", "detail", "log_index", "first_command_no", "command_count", "arrival_ts_ns")
     LOG_ID_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     TS_NS_FIELD_NUMBER: _ClassVar[int]
@@ -215,6 +217,7 @@ class AccessEvent(_message.Message):
     LOG_INDEX_FIELD_NUMBER: _ClassVar[int]
     FIRST_COMMAND_NO_FIELD_NUMBER: _ClassVar[int]
     COMMAND_COUNT_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_TS_NS_FIELD_NUMBER: _ClassVar[int]
     log_id: str
     number: int
     ts_ns: int
@@ -230,4 +233,5 @@ class AccessEvent(_message.Message):
     log_index: int
     first_command_no: int
     command_count: int
-    def __init__(self, log_id: _Optional[str] = ..., number: _Optional[int] = ..., ts_ns: _Optional[int] = ..., kind: _Optional[str] = ..., principal: _Optional[str] = ..., member: _Optional[str] = ..., role: _Optional[str] = ..., credential: _Optional[str] = ..., address: _Optional[str] = ..., gateway: _Optional[str] = ..., action: _Optional[str] = ..., detail: _Optional[str] = ..., log_index: _Optional[int] = ..., first_command_no: _Optional[int] = ..., command_count: _Optional[int] = ...) -> None: ...
+    arrival_ts_ns: int
+    def __init__(self, log_id: _Optional[str] = ..., number: _Optional[int] = ..., ts_ns: _Optional[int] = ..., kind: _Optional[str] = ..., principal: _Optional[str] = ..., member: _Optional[str] = ..., role: _Optional[str] = ..., credential: _Optional[str] = ..., address: _Optional[str] = ..., gateway: _Optional[str] = ..., action: _Optional[str] = ..., detail: _Optional[str] = ..., log_index: _Optional[int] = ..., first_command_no: _Optional[int] = ..., command_count: _Optional[int] = ..., arrival_ts_ns: _Optional[int] = ...) -> None: ...

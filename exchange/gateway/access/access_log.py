@@ -54,7 +54,7 @@ class Origin(NamedTuple):
 ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
 """The request that the current task serves. Commands that it submits are attributed to it."""
 
-_Commands = tuple[Origin, int, int, int, int]
+_Commands = tuple[Origin, int, int, int, int, int]
 
 
 def with_origin(done: Callable[[Outcome], None]) -> Callable[[Outcome], None]:
@@ -62,10 +62,11 @@ def with_origin(done: Callable[[Outcome], None]) -> Callable[[Outcome], None]:
     origin = ORIGIN.get()
     if origin is None:
         return done
+    arrival_ns = time.time_ns()
 
     def record(outcome: Outcome) -> None:
         batch, first, count = outcome
-        origin.log.add((origin, batch.head.ts_ns, batch.head.log_index, first, count))
+        origin.log.add((origin, batch.head.ts_ns, batch.head.log_index, first, count, arrival_ns))
         done(outcome)
 
     return record
@@ -99,7 +100,8 @@ def _event(item: AccessEvent | _Commands) -> AccessEvent:
     if isinstance(item, AccessEvent):
         return item
     event = item[0].event("command")
-    event.ts_ns, event.log_index, event.first_command_no, event.command_count = item[1:]
+    event.ts_ns, event.log_index, event.first_command_no, event.command_count = item[1:5]
+    event.arrival_ts_ns = item[5]
     return event
 
 

@@ -81,6 +81,10 @@ RULES: dict[str, dict[P, str]] = {
         P.COMPLIANCE_READ: "ListReviews ListAmlAlerts ScreenName",
         P.COMPLIANCE: "DecideReview EraseProfile ImportSanctions CloseAmlAlert",
     },
+    "LatencyService": {
+        P.VENUE_READ: "GetLatency GetFairness",
+        P.MARKET_CONTROL: "SetFairness",
+    },
     "LedgerService": {
         P.ACCOUNT_READ: "ListLedgerEntries GetLedgerBalances",
     },

@@ -17,6 +17,8 @@ it, so that whoever gets an answer finds its effect in every query.
 from __future__ import annotations
 
 import asyncio
+import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -30,17 +32,20 @@ from exchange.feeds.history_range import range_digest
 from exchange.feeds.projections import Projections
 from exchange.gateway.access.access_log import with_origin
 from exchange.gateway.ports import DigestResult, EventRange, NodeStatus, SnapshotResult
+from exchange.gateway.services.latency_servicer import fairness_of
 from exchange.ledger.ledger import Ledger
-from exchange.model.batch import Outcome
+from exchange.model.batch import EventBatch, Outcome
 from exchange.model.codec import command_kinds, encode_command
 from exchange.model.command import LOWERS_RISK, EpochStarted
 from exchange.model.event import TradingDayChanged
 from exchange.model.event_scan import kinds_of
+from exchange.model.record_store import RecordChanged
 from exchange.model.risk_event import EmergencyClosed
 from exchange.model.rules_version import RULES_9, ActivateRules
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.answers import Answers
+from exchange.node.market.busy_poll import BusyPoll
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates
@@ -51,12 +56,14 @@ from exchange.node.market.snapshot_taker import SnapshotTaker
 from exchange.node.market.unanswered import fail_all, failure_of, nothing
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.committer import Committer, Handover
+from exchange.sequencer.latency import Latencies
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Bounds, Sequencer, Submission
 
 T = TypeVar("T")
 
 _EMERGENCY = kinds_of(EmergencyClosed)
+_RECORD = kinds_of(RecordChanged)
 _DAY_END = kinds_of(TradingDayChanged)
 
 CLOCK_CORRECTION_NS = 5_000_000_000
@@ -91,6 +98,7 @@ class Parts(NamedTuple):
     alarms: Alarms
     member_rate: int = 0
     rules: ActiveRules | None = None
+    busy_poll_us: int = 0
 
 
 class MarketCore:
@@ -108,6 +116,7 @@ class MarketCore:
         applied_index: log index of the newest entry whose events were delivered.
         events_digest: running digest over all events up to there.
         leadership: what this node may answer now.
+        on_batch: gets every batch in log order, before answers and feeds.
     """
 
     def __init__(
@@ -160,6 +169,12 @@ class MarketCore:
             epoch=parts.log.view.epoch,
             bounds=parts.bounds,
         )
+        sequencer.delays.settings = fairness_of(self.directory.records)
+        self.latencies = Latencies()
+        self.on_batch: Callable[[EventBatch], None] | None = None
+        self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
+        self._thread = threading.get_ident()
+        self._is_commit_due = self._is_committing = False
         self._committer = Committer(
             sequencer=sequencer,
             log=parts.log,
@@ -259,6 +274,7 @@ class MarketCore:
         failed: Callable[[ExchangeError], None],
         *,
         owner: int = 0,
+        inline: bool = False,
     ) -> None:
         """Put `count` command records into one entry; one of the two is told what became of them.
 
@@ -271,6 +287,7 @@ class MarketCore:
             NotLeader: another node takes commands.
             NotServing: the node is stopping, or does not hear from the others.
         """
+        now_ns = time.monotonic_ns()
         self.leadership.refuse_commands()
         self.rules.admit(body)
         self.memory.admit(owner, body, count)
@@ -280,7 +297,18 @@ class MarketCore:
         if not (self._history.is_behind and _lowers_risk(body)):
             self._history.refuse_when_behind()
         self._rates.take(owner, count, self._loop.time(), lambda: _lowers_risk(body))
-        self._committer.submit(Submission(body, count, with_origin(done), failed, owner))
+        submission = Submission(body, count, with_origin(done), failed, owner, now_ns)
+        self._committer.submit(submission, wake=not inline)
+        if inline and not self._is_commit_due:  # all sockets that are readable share one flush
+            self._is_commit_due = True
+            self._loop.call_soon(self._commit_inline)
+        if self._busy_poll:
+            self._busy_poll.extend(now_ns)
+
+    def _commit_inline(self) -> None:
+        self._is_commit_due, self._is_committing = False, True
+        self._committer.commit_inline()
+        self._is_committing = False
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
@@ -337,10 +365,14 @@ class MarketCore:
         """Stop the node (fail-stop)."""
         self._on_fault(error)
 
-    # Committer thread.
+    # Committer thread, or the event loop during an inline commit.
     def _hand_over(self, applied: Applied) -> None:
         _ = applied.batch.overview  # here its bytes are in the cache, and the event loop goes on
-        self._loop.call_soon_threadsafe(self._deliver, applied)
+        is_next = applied.draft.log_index == self.applied_index + 1
+        if is_next and self._is_committing and threading.get_ident() == self._thread:
+            self._deliver(applied)
+        else:
+            self._loop.call_soon_threadsafe(self._deliver, applied)
 
     def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:
         if isinstance(error, NotLeader):
@@ -366,12 +398,24 @@ class MarketCore:
             self.applied_index = applied.batch.head.log_index
             self._last_seq = applied.batch.head.last_seq
             self.events_digest = applied.events_digest
+            if applied.batch.kinds & _RECORD.mask:
+                self._follow_fairness()
+            if self.on_batch:
+                self.on_batch(applied.batch)
             self._answers.answer(applied)
+            applied.draft.times.answered = time.monotonic_ns()
             self._late.put(applied)
         except BaseException as error:  # outermost: an answer that fails is a node that must stop
             self._on_fault(error)
 
+    def _follow_fairness(self) -> None:
+        settings = fairness_of(self.directory.records)
+        if settings != self._sequencer.delays.settings:
+            self._sequencer.delays.settings = settings
+            self.latencies.restart_members()
+
     def _fold(self, applied: Applied) -> None:
+        self.latencies.record(applied.draft)
         self._feeds.on_batch(applied.batch)
         if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
             self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it

@@ -176,6 +176,7 @@ class MarketHost:
                 self.alarms,
                 self.config.member_rate(),
                 self._active_rules(engine),
+                self.config.cpu.busy_poll_us,
             ),
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,

@@ -5,16 +5,18 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Iterator
+from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from prometheus_client import REGISTRY, CollectorRegistry
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
 from exchange.config.node_config import NodeConfig
 from exchange.gateway.ports import NodeStatus
 from exchange.gateway.scrape import serve_metrics
 from exchange.node.market.alarms import Alarms
+from exchange.sequencer.latency import BOUNDS_NS, Latencies
 from exchange.sequencer.ports import PRIMARY
 
 if TYPE_CHECKING:
@@ -68,6 +70,18 @@ class CoreCollector(Collector):
         for reason, count in sorted(statistics.rejected.copy().items()):
             rejected.add_metric([reason], count)
         yield rejected
+        yield _stages(self._core.latencies)
+
+
+def _stages(latencies: Latencies) -> Metric:
+    family = HistogramMetricFamily(
+        "exchange_order_stage_seconds", "Time of order entry in each stage", labels=["stage"]
+    )
+    bounds = [str(bound_ns / 1e9) for bound_ns in BOUNDS_NS] + ["+Inf"]
+    for name, stage in latencies.stages.items():
+        buckets = list(zip(bounds, accumulate(stage.counts), strict=True))
+        family.add_metric([name], [*buckets[::2], buckets[-1]], stage.sum_ns / 1e9)
+    return family
 
 
 def _health(own: NodeStatus, peers: list[NodeStatus]) -> Iterator[Metric]:
