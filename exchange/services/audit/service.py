@@ -1,0 +1,55 @@
+"""The `audit` service."""
+
+from __future__ import annotations
+
+import msgspec
+
+from exchange.services.runtime import Context, Service
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The audit trail.
+
+    Attributes:
+        database: a PostgreSQL URL; "" = SQLite in the service's data directory.
+        key_file: the signing keys, created at the first start; "" = in the data directory.
+        pkcs11: RFC 7512 URI of a token that generates and holds the Ed25519 keys.
+        segments_dir: where sealed daily segments go; "" = in the data directory.
+    """
+
+    database: str = ""
+    key_file: str = ""
+    pkcs11: str = ""
+    segments_dir: str = ""
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Record and serve the trail. A configured database may be shared, so one copy writes."""
+    from exchange.api.v1.audit_service_pb2 import DESCRIPTOR
+    from exchange.services.audit.keyring import Keyring
+    from exchange.services.audit.recorder import Recorder
+    from exchange.services.audit.schema import MIGRATIONS
+    from exchange.services.audit.servicer import AuditServicer
+    from exchange.services.audit.trail import TrailWriter
+
+    config = ctx.config
+    if config.database:
+        await ctx.lease()
+    keys = ctx.path(config.key_file) if config.key_file else ctx.data_dir / "signing-keys.json"
+    folder = ctx.path(config.segments_dir) if config.segments_dir else ctx.data_dir / "segments"
+    store = await ctx.open_store(MIGRATIONS, config.database)
+    writer = await store.write(lambda db: TrailWriter(db, Keyring(keys, config.pkcs11)))
+    recorder = Recorder(ctx, store, writer, folder)
+    await ctx.serve_grpc(DESCRIPTOR.services_by_name["AuditService"], AuditServicer(ctx, recorder))
+    ctx.ready()
+    await recorder.run()
+
+
+SERVICE = Service(
+    run,
+    Config,
+    summary="the signed audit trail",
+    default=True,
+    extra="compliance",
+    needs=("sqlalchemy", "alembic", "zstandard"),
+)

@@ -1,0 +1,169 @@
+"""The audit service beside a real node, through gRPC and exctl."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from base64 import b64decode
+from contextlib import closing
+
+import pytest
+
+from exchange.config.node_config import ClockConfig
+from exchange.gateway.access import access_log
+from exchange.node.process import clock_health
+from exchange.services.audit import recorder
+from exchange.services.audit.blocks import Block
+from exchange.services.audit.search import KINDS, Search
+from tests.exchange.services.audit.rig import audit_records, exctl, trade
+from tests.service_rig import eventually, refusal, venue
+
+
+@pytest.fixture
+async def v(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    async with venue(tmp_path, "audit", secure=True) as running:
+        await trade(running, cl_ord_id="algo:TWAP7:1")
+        yield running
+
+
+async def test_records_say_who_did_what_from_where(v):
+    await trade(v, "0.5", "60000", "BTC-USD")
+    await exctl(v, "halt", "XYZ", "--reason", "news pending", "--yes")
+    assert await refusal(v.client(token="wrong").list_members())
+    await eventually(lambda: audit_records(v.admin, kinds=["refusal"]))
+    entered, filled = await audit_records(v.admin, order_id=2)
+    assert (entered.kind, entered.account, entered.algo_id) == ("accepted", "alice", "TWAP7")
+    assert (entered.principal, entered.address, entered.gateway) == ("alice", "127.0.0.1", "grpc")
+    assert (filled.trade_id, filled.side, filled.qty, filled.price) == (1, "BUY", "10", "100.25")
+    passive = await audit_records(v.admin, member="bob", symbol="btc-usd")
+    assert [(r.kind, r.qty, r.principal) for r in passive] == [
+        ("accepted", "0.5", "bob"),
+        ("trade", "0.5", ""),
+    ]
+    (halt,) = await audit_records(v.admin, symbol="XYZ", start_time=filled.time, principal="root")
+    assert halt.detail == 'phase=HALTED previous=CONTINUOUS reason="news pending"'
+    assert not await audit_records(v.admin, kinds=["trade"], end_time=filled.time)
+    assert "TWAP7" in await exctl(v, "audit", "trail", "--cl-ord-id", "algo:TWAP7:1")
+
+
+async def test_the_clock_error_bound_is_recorded(tmp_path, monkeypatch):
+    monkeypatch.setattr(clock_health, "read_error_ns", lambda _: 4200)
+    async with venue(tmp_path, "audit", node={"clock": ClockConfig("ptp")}) as v:
+        reading, *_ = await eventually(lambda: audit_records(v.admin, kinds=["clock"]))
+        assert reading.detail == "ptp: error bound 4200 ns"
+        assert reading in await audit_records(v.admin)
+
+
+async def test_bad_requests_are_refused(v):
+    assert await refusal(audit_records(v.client("alice"))) == "OPERATOR_REQUIRED"
+    assert await refusal(audit_records(v.admin, member="nobody")) == "NOT_FOUND"
+    for bad in ({"kinds": ["trad"]}, {"page_token": "x"}, {"page_size": 1001}):
+        assert await refusal(audit_records(v.admin, **bad)) == "INVALID_FIELD"
+    assert "trade 9 is not" in await exctl(v, "audit", "receipt", "--trade", 9, code=1)
+
+
+@pytest.mark.slow
+async def test_restarts_and_paging_lose_and_repeat_nothing(v, monkeypatch):
+    await eventually(lambda: audit_records(v.admin, kinds=["clock"]))
+    await v.stop("audit")
+    await trade(v)
+    await v.restart("audit")
+    await v.restart_node()
+    await trade(v)
+    await v.caught_up()
+    events = KINDS[: KINDS.index("login")]
+    records = await audit_records(v.admin, kinds=events)
+    once = [r.seq for r in records if (r.kind, r.side) != ("trade", "SELL")]
+    assert once == list(range(1, len(once) + 1))
+    assert [r.trade_id for r in records if r.kind == "trade"] == [1, 1, 2, 2, 3, 3]
+    monkeypatch.setattr(Search.page, "__defaults__", (0,))
+    for step in (1, -1):
+        paged = await audit_records(v.admin, kinds=events, page_size=3, newest_first=step < 0)
+        assert paged[::step][: len(records)] == records
+
+
+@pytest.mark.slow
+async def test_lost_access_events_leave_a_gap_record(tmp_path, monkeypatch):
+    monkeypatch.setattr(access_log, "EVENTS_MAX", 4)
+    async with venue(tmp_path, "audit") as v:
+        gap, *_ = await eventually(lambda: audit_records(v.admin, kinds=["gap"]))
+        assert "overflowed" in gap.detail
+
+
+async def test_a_receipt_proves_one_trade_across_a_rotation(v):
+    await trade(v, cl_ord_id="another-order")
+    (v.path / "keys").write_text(await exctl(v, "audit", "key"), "utf-16")
+    await exctl(v, "audit", "rotate")
+    await exctl(v, "audit", "receipt", "--trade", 1, "--out", "receipt")
+    verify = ("audit", "verify", "receipt", "--key", "keys", "-o", "json")
+    shown = json.loads(await exctl(v, *verify))
+    assert (shown["symbol"], shown["price"], shown["buyer"]) == ("ABC", "100.25", "alice/alice")
+    text = (v.path / "receipt").read_text()
+    (record,) = json.loads(text)["records"]
+    assert b"another-order" not in b64decode(record["leaf"])
+    signatures = json.loads(text)["head"]["signatures"].values()
+    for value in ("100.25", record["leaf"], record["path"][0], *signatures, "{"):
+        changed = ("3" if value[0] == "2" else "2") + value[1:]
+        (v.path / "receipt").write_text(text.replace(value, changed))
+        assert "FAILS verification" in await exctl(v, *verify, code=1)
+    await v.admin.bust_trade(1, "error")
+    await exctl(v, "audit", "receipt", "--trade", 1, "--out", "receipt")
+    assert json.loads(await exctl(v, *verify))["kind"] == "trade_busted"
+
+
+@pytest.mark.slow
+async def test_days_are_sealed_into_a_chain_of_segments(v, monkeypatch):
+    await exctl(v, "audit", "key", "--out", "keys")
+    await exctl(v, "audit", "head")
+    for day in ("2100-01-01", "2100-01-02"):
+        monkeypatch.setattr(recorder, "today", lambda day=day: day)
+        await trade(v)
+        await exctl(v, "audit", "head")
+    assert "2100-01-02" in await exctl(v, "audit", "seal")
+    first, second, third = sorted((v.context("audit").data_dir / "segments").iterdir())
+    assert second.name in await exctl(v, "audit", "segments")
+    assert not first.stat().st_mode & 0o222
+    verify = ("audit", "verify", "--key", "keys")
+    await exctl(v, *verify, first, second, third)
+    assert "starts at record" in await exctl(v, *verify, first, third, code=1)
+
+
+@pytest.mark.slow
+async def test_a_history_rewritten_with_the_real_keys_is_exposed(v):
+    await exctl(v, "audit", "key", "--out", "keys")
+    await exctl(v, "audit", "head", "--out", "old")
+    size = json.loads((v.path / "old").read_text())["head"]["size"]
+    against_old = ("--key", "keys", "--since", "old")
+    folder = v.context("audit").data_dir
+    for code in (0, 1):
+        await trade(v)
+        await exctl(v, "audit", "head", "--since-size", size, "--out", "new")
+        for verb in (["check"], ["verify", "new"]):
+            assert ("rewritten" in await exctl(v, "audit", *verb, *against_old, code=code)) == code
+        await v.stop("audit")
+        for path in folder.glob("store.sqlite*"):
+            path.unlink()
+        await v.restart("audit")
+
+
+@pytest.mark.slow
+async def test_changes_to_the_database_are_found(v):
+    await exctl(v, "audit", "key", "--out", "keys")
+    check = ("audit", "check", "--key", "keys")
+    await exctl(v, *check)
+
+    def forged(data):
+        block = Block.unpack(data)
+        block.raw_batches = [raw.replace(b"TWAP7", b"TWAP8") for raw in block.raw_batches]
+        return block.pack()
+
+    path = v.context("audit").data_dir / "store.sqlite"
+    with closing(sqlite3.connect(path, isolation_level=None)) as db:
+        db.create_function("forged", 1, forged)
+        db.execute("UPDATE audit_blocks SET data = forged(data)")
+        assert "altered" in await exctl(v, *check, code=1)
+        assert "was changed" in await exctl(v, "audit", "receipt", "--trade", 1, code=1)
+        db.execute("DELETE FROM audit_index")
+        assert "search index" in await exctl(v, *check, code=1)
+    assert "integrity" in v.context("audit").alarms
