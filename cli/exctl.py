@@ -25,6 +25,8 @@ TABLE = {
     "approval": Lazy(HERE + "access.approval", "approval", "Requests that need a second person."),
     "kyc": Lazy(HERE + "access.kyc", "kyc", "Customer reviews, sanctions lists, AML alerts."),
     "audit": Lazy(HERE + "compliance.audit", "audit", "The audit trail: search, prove, verify."),
+    "surveillance": Lazy(HERE + "compliance.surveillance", "surveillance", "Alerts and cases."),
+    "report": Lazy(HERE + "compliance.report", "report", "Regulatory reports."),
     "apikey": Lazy(HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."),
     "user": Lazy(HERE + "access.user", "user", "Users and their roles."),
     "apply": Lazy(HERE + "market.venue", "apply", "Make the exchange match a venue file."),

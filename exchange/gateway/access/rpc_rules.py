@@ -111,6 +111,9 @@ RULES: dict[str, dict[P, str]] = {
     "ReferenceDataService": {
         P.PUBLIC: "GetInstrument ListInstruments",
     },
+    "ReportingService": {
+        P.COMPLIANCE_READ: "CreateReport",
+    },
     "RiskService": {
         P.ACCOUNT_READ: "GetPortfolio",
         P.VENUE_READ: "GetRiskSettings",
@@ -128,6 +131,10 @@ RULES: dict[str, dict[P, str]] = {
         P.PUBLIC: "GetSignInMethods BeginEnrolment Enrol SignIn BeginOidc FinishOidc "
         "ExchangeToken RefreshSession",
         P.SIGNED_IN: "SignOut",
+    },
+    "SurveillanceService": {
+        P.COMPLIANCE_READ: "ListAlerts GetAlert ReplayAlert ListAnomalyScores GetWatchList",
+        P.COMPLIANCE: "UpdateCase ImportWatchList",
     },
 }
 

@@ -1,0 +1,61 @@
+"""`exctl report`: regulatory reports."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.commands.compliance.calls import (
+    Remote,
+    filter_options,
+    only_member,
+    only_symbol,
+    out_option,
+    output_file,
+)
+from cli.framework.output import warn
+from cli.framework.params import NUMBER
+from cli.framework.verb import App, Verb, noun, with_app
+
+report = noun("report", "Regulatory reports. The default period is today, UTC.")
+
+
+def _add(kind: str, summary: str, example: str, *options: Any) -> None:
+    @with_app
+    def create(app: App, /, out: Path | None, **filters: Any) -> None:
+        with output_file(out) as file:
+            last = Remote("reporting").download(app, "CreateReport", file, kind=kind, **filters)
+        for note in last.notes:
+            warn(note)
+        if out and str(out) != "-":
+            result = {"file": str(out), "records": last.records}
+            app.output.record(result, result)
+
+    usage = f"{summary}\n\n\b\nExamples:\n  exctl report {kind} {example}"
+    command = create
+    for option in (out_option, *options):
+        command = option(command)
+    report.command(kind, cls=Verb, help=usage)(command)
+
+
+_add("transactions", "MiFID transactions as auth.016 XML.", "--out trades.xml", filter_options)
+_add("orders", "MiFID order records as auth.113 XML.", "--out orders.xml", filter_options)
+_add("lifecycle", "CAT-style order lifecycles as JSON lines.", "--member alice", filter_options)
+_add("execution-quality", "Statistics after Rule 605 as CSV.", "--from -30d", filter_options)
+_add(
+    "order-to-trade",
+    "Order-to-trade ratios as CSV.",
+    "--threshold 100",
+    filter_options,
+    click.option("--threshold", type=NUMBER, help="Least ratio by count."),
+)
+_add(
+    "large-positions",
+    "Current large positions as CSV.",
+    "--symbol ABC --threshold 10000",
+    only_symbol,
+    only_member,
+    click.option("--threshold", type=NUMBER, help="Least quantity; default: 5% of open interest."),
+)

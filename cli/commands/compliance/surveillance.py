@@ -1,0 +1,190 @@
+"""`exctl surveillance`: alerts, cases, watch lists and backtests."""
+
+from __future__ import annotations
+
+import time
+from operator import attrgetter
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.commands.compliance.calls import IN, Remote, filter_options, limit_option, only_member
+from cli.commands.data.history import from_option, history_files, progress, store_option, to_option
+from cli.framework.times import show_time
+from cli.framework.verb import App, Verb, noun, request_id_option, with_app
+
+surveillance = noun("surveillance", "Market abuse alerts and their cases.")
+
+SERVICE = Remote("surveillance")
+list_argument = click.argument("name", type=click.Choice(["owners", "insiders", "announcements"]))
+
+
+def _columns(names: str) -> dict[str, Any]:
+    special = {
+        "time": lambda row: show_time(row.time.ToNanoseconds()),
+        "accounts": lambda row: " ".join(row.accounts),
+    }
+    return {name: special.get(name) or attrgetter(name) for name in names.split()}
+
+
+ALERT = _columns("id time pattern severity symbol accounts status assignee explanation")
+
+
+@surveillance.command(cls=Verb)
+@click.option("--status", type=click.Choice(["open", "escalated", "closed"]), help="Only these.")
+@click.option("--pattern", metavar="NAME", help="Such as spoofing or wash-trade.")
+@filter_options
+@limit_option
+@with_app
+def alerts(app: App, /, limit: int, **filters: Any) -> None:
+    """List alerts, newest first.
+
+    \b
+    Examples:
+      exctl surveillance alerts --status open
+    """
+    app.output.rows("alerts", SERVICE.rows(app, "ListAlerts", "alerts", limit, **filters), ALERT)
+
+
+@surveillance.command(cls=Verb)
+@click.argument("alert_id")
+@with_app
+def show(app: App, /, alert_id: str) -> None:
+    """Show an alert with its evidence and case history.
+
+    \b
+    Examples:
+      exctl surveillance show 3fa2c81d09be
+    """
+    alert = SERVICE.call(app, "GetAlert", id=alert_id).alert
+    app.output.record(alert, {name: cell(alert) for name, cell in ALERT.items()})
+    for rows, names in (
+        (alert.evidence, "seq time kind account order_id trade_id side qty price"),
+        (alert.steps, "time author action text"),
+    ):
+        if rows and app.output.form == "table":
+            click.echo()
+            app.output.rows("rows", rows, _columns(names))
+
+
+def _case_command(action: str, summary: str, text: Any, example: str) -> None:
+    usage = f"{summary}\n\n\b\nExamples:\n  exctl surveillance {action} 3fa2c81d09be {example}"
+
+    @with_app
+    def step(app: App, /, alert_id: str, **fields: str) -> None:
+        alert = SERVICE.call(app, "UpdateCase", id=alert_id, action=action, **fields).alert
+        app.output.record(
+            alert, {name: ALERT[name](alert) for name in ("id", "status", "assignee")}
+        )
+
+    with_parameters = click.argument("alert_id")(text(request_id_option(step)))
+    surveillance.command(action, cls=Verb, help=usage)(with_parameters)
+
+
+_REASON = click.option("--reason", "text", required=True, help="Reason, recorded in the log.")
+_case_command("assign", "Assign a case.", click.argument("text", metavar="USER"), "analyst1")
+_case_command("comment", "Comment on a case.", click.argument("text"), '"asked the member"')
+_case_command("escalate", "Escalate a case.", _REASON, '--reason "third time"')
+_case_command("close", "Close a case.", _REASON, '--reason "a hedge"')
+_case_command("reopen", "Reopen a closed case.", _REASON, '--reason "new evidence"')
+
+
+@surveillance.command(cls=Verb)
+@only_member
+@with_app
+def scores(app: App, /, member: str | None) -> None:
+    """List the highest anomaly scores. An account has one after 15 active minutes.
+
+    \b
+    Examples:
+      exctl surveillance scores
+    """
+    rows = SERVICE.call(app, "ListAnomalyScores", member=member).scores
+    app.output.rows("scores", rows, _columns("account symbol score feature baseline_minutes"))
+
+
+@surveillance.command("import", cls=Verb)
+@list_argument
+@click.argument("file", type=IN)
+@click.option("--sheet", help="Worksheet of an xlsx file.")
+@click.option("--remove", is_flag=True, help="Remove the file's rows from the list.")
+@with_app
+def import_list(app: App, /, name: str, file: Path, sheet: str | None, remove: bool) -> None:
+    """Import a CSV or xlsx list. Nothing changes if a row is invalid.
+
+    \b
+    Columns, optional ones in brackets:
+      owners         owner, member, [account]
+      insiders       symbol, member, [account], [from], [to]
+      announcements  symbol, time, direction (positive or negative), [headline]
+
+    \b
+    Examples:
+      exctl surveillance import insiders insiders.csv
+    """
+    from exchange.files.tables import read_table, refuse
+    from exchange.services.surveillance.watch_lists import COLUMNS, OPTIONAL, ROWS_PER_CALL
+
+    required = [column for column in COLUMNS[name] if column not in OPTIONAL]
+    table = read_table(file, COLUMNS[name], required=required, sheet=sheet)
+    rows = [{"number": row.number, "cells": row.cells} for row in table.rows]
+    errors = list(table.errors)
+    for validate_only in (True, False):
+        for at in range(0, len(rows), ROWS_PER_CALL):
+            part = {"name": name, "rows": rows[at : at + ROWS_PER_CALL], "remove": remove}
+            errors += SERVICE.call(
+                app, "ImportWatchList", validate_only=validate_only, **part
+            ).errors
+        refuse(file, errors)
+    result = {"list": name, "removed" if remove else "imported": len(rows)}
+    app.output.record(result, result)
+
+
+@surveillance.command("list", cls=Verb)
+@list_argument
+@with_app
+def show_list(app: App, /, name: str) -> None:
+    """Show an imported list.
+
+    \b
+    Examples:
+      exctl surveillance list owners -o csv
+    """
+    from exchange.services.surveillance.watch_lists import COLUMNS
+
+    rows = SERVICE.call(app, "GetWatchList", name=name).rows
+    app.output.items(
+        name, [{column: row.cells[column] for column in COLUMNS[name]} for row in rows]
+    )
+
+
+@surveillance.command(cls=Verb)
+@click.option("--thresholds", type=IN, help="TOML or JSON keys that replace the built-in defaults.")
+@from_option
+@to_option
+@store_option
+@with_app
+def backtest(
+    app: App, /, thresholds: Path | None, start: int | None, end: int | None, store: str | None
+) -> None:
+    """Run the detectors over history on this machine. No alert is stored or sent.
+
+    \b
+    Examples:
+      exctl surveillance backtest --thresholds strict.toml --from -7d
+    """
+    from exchange.files.documents import load
+    from exchange.services.surveillance.backtest import backtest as run
+    from exchange.services.surveillance.cases import alert_message
+    from exchange.services.surveillance.thresholds import Thresholds
+
+    limits = load(thresholds, Thresholds) if thresholds else Thresholds()
+    period = range(start or 0, end or time.time_ns())
+    with history_files(app, store) as files:
+        from exchange.services.history.archive import Archive, check_period
+
+        archive = Archive(files)
+        check_period(archive.segments, period.start, period.stop)
+        found, directory = run(archive, limits, period, progress)
+    app.output.rows("alerts", [alert_message(one, directory) for one in reversed(found)], ALERT)

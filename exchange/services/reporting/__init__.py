@@ -1,0 +1,1 @@
+"""Regulatory reports, built on request from the stored event stream."""

@@ -1,0 +1,132 @@
+"""Order lifecycles, order-to-trade ratios and large positions."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from decimal import Decimal
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from exchange.engine.port import Engine
+from exchange.model import event as e
+from exchange.model.enums import CancelReason
+from exchange.model.price_scale import PriceScale
+from exchange.model.records import EVENT_KIND
+from exchange.model.units import CASH_DECIMALS
+from exchange.schedule.moments import show_moment
+from exchange.services.audit.records import WORDS, algo_id
+from exchange.services.reporting.iso20022 import capacity
+from exchange.services.reporting.job import AMENDMENTS, ORDER_EVENTS, Job
+from exchange.services.runtime.lookups import account_names, member_name, price_text, qty_text
+
+if TYPE_CHECKING:
+    from exchange.services.history.archive import Archive
+
+LARGE_PERCENT = 5
+_COUNTED = {
+    CancelReason.REQUESTED,
+    CancelReason.MASS_CANCEL,
+    CancelReason.QUOTE_REPLACED,
+    CancelReason.UNFILLED_REMAINDER,
+    CancelReason.FOK_NOT_FILLABLE,
+}
+
+
+def lifecycle(job: Job, archive: Archive) -> None:
+    """A JSON line for each event of each order, linked by order id and trade id."""
+    directory = job.directory
+    for seq, ts_ns, event in job.events(archive, *ORDER_EVENTS, *AMENDMENTS):
+        for order in job.orders_in(event):
+            units, reason = (directory, order.instrument_id), getattr(event, "reason", 0)
+            line = {
+                "type": e.EventKind(EVENT_KIND[type(event)]).name,
+                "sequenceNumber": seq,
+                "eventTimestamp": show_moment(ts_ns),
+                "symbol": directory.symbol(order.instrument_id),
+                "member": member_name(directory, order.member_id),
+                "account": account_names(directory, order.account_id)[1],
+                "session": order.session_id,
+                "orderID": order.order_id,
+                "routedOrderID": order.cl_ord_id,
+                "priorRoutedOrderID": getattr(event, "orig_cl_ord_id", ""),
+                "algoID": algo_id(order.cl_ord_id),
+                "side": WORDS["side"].get(order.side),
+                "orderType": WORDS["ord_type"].get(order.ord_type),
+                "timeInForce": WORDS["time_in_force"].get(order.time_in_force),
+                "capacity": capacity(order),
+                "price": price_text(*units, order.price),
+                "quantity": qty_text(*units, order.order_qty),
+                "leavesQty": qty_text(*units, order.leaves_qty),
+                "reason": WORDS["reason"].get(reason, reason),
+            }
+            if hasattr(event, "trade_id"):
+                line["tradeID"] = event.trade_id
+                line["tradePrice"] = price_text(*units, event.price)
+                line["tradeQuantity"] = qty_text(*units, event.qty)
+            job.out.write(msgspec.json.encode({k: v for k, v in line.items() if v}) + b"\n")
+            job.records += 1
+
+
+def order_to_trade(job: Job, archive: Archive) -> None:
+    """Per member and instrument: messages over trades less one, by count and by volume."""
+    totals: dict[tuple[int, int], Counter[str]] = defaultdict(Counter)
+    for _, _, event in job.events(archive, e.Accepted, e.Replaced, e.Canceled, e.Trade):
+        for order in job.orders_in(event):
+            sums = totals[order.member_id, order.instrument_id]
+            if isinstance(event, e.Trade):
+                sums.update(trades=1, traded=event.qty)
+            elif not isinstance(event, e.Canceled):
+                weight = 2 if isinstance(event, e.Replaced) else 1
+                sums.update(messages=weight, volume=weight * order.leaves_qty)
+            elif event.reason in _COUNTED:
+                sums.update(messages=1, volume=event.canceled_qty)
+    rows = []
+    for (member, instrument), sums in sorted(totals.items()):
+        messages, trades = sums["messages"], sums["trades"]
+        ratio = round(Decimal(messages) / max(trades, 1) - 1, 2)
+        if job.threshold is None or ratio >= job.threshold:
+            names = member_name(job.directory, member), job.directory.symbol(instrument)
+            volumes = (qty_text(job.directory, instrument, sums[n]) for n in ("volume", "traded"))
+            by_volume = round(Decimal(sums["volume"]) / sums["traded"] - 1, 2) if trades else None
+            rows.append((*names, messages, trades, ratio, *volumes, by_volume))
+    job.write_csv(
+        "member symbol messages trades ratio order_volume traded_volume volume_ratio", rows
+    )
+
+
+def large_positions(job: Job, engine: Engine) -> None:
+    """Members whose long or short accounts reach the threshold, or 5% of the open interest."""
+    held: dict[int, dict[int, list[int]]] = defaultdict(lambda: defaultdict(lambda: [0, 0]))
+    members = {account.account_id: account.member_id for account in engine.accounts()}
+    for account, instrument, amount in _holdings(engine):
+        held[instrument][members[account]][amount < 0] += abs(amount)
+    rows, shown = [], PriceScale(CASH_DECIMALS).decimal
+    for instrument, by_member in sorted(held.items()):
+        interest = max(map(sum, zip(*by_member.values(), strict=True)))
+        for number, (long, short) in sorted(by_member.items()):
+            size, member = max(long, short), job.directory.member(number)
+            percent = Decimal(100 * size) / interest
+            is_large = (
+                percent >= LARGE_PERCENT if job.threshold is None else shown(size) >= job.threshold
+            )
+            if is_large and member and job.covers(number, instrument):
+                names = member.name, member.lei, job.directory.symbol(instrument)
+                rows.append((*names, *map(shown, (long, short, long - short)), round(percent, 2)))
+    job.write_csv("member lei symbol long short net percent_of_open_interest", rows)
+
+
+def _holdings(engine: Engine) -> Iterator[tuple[int, int, int]]:
+    """Account, instrument and amount at 18 decimals. For a spot pair it is the base balance."""
+    listed = {view.instrument.instrument_id: view.instrument for view in engine.instruments()}
+    for account, number, qty in engine.positions(0):
+        yield account, number, qty * listed[number].base_scale
+    pairs = defaultdict(list)
+    for number, instrument in listed.items():
+        pairs[instrument.base_asset].append(number)
+    for owner in engine.accounts() if any(pairs) else ():
+        portfolio = engine.portfolio(owner.account_id)
+        for balance in portfolio.balances if portfolio else ():
+            if balance.cash:
+                yield from ((owner.account_id, n, balance.cash) for n in pairs[balance.currency])

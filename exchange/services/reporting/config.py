@@ -1,0 +1,34 @@
+"""Settings of the reporting service."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+
+from exchange.model.identifiers import is_lei
+
+Person = Annotated[str, msgspec.Meta(pattern=r"^[A-Z]{2}:[!-~]{1,35}\Z")]
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What transaction reports need beyond the log.
+
+    Attributes:
+        venue_lei: the submitting entity; "" = each member submits its own reports.
+        default_capacity: of orders without a capacity flag; "none" refuses the report instead.
+        client_leis: by "MEMBER/ACCOUNT", the client behind an account's agency orders.
+        executors: by member, "COUNTRY:NATIONAL_ID" of who executes orders without an algo id.
+        non_investment_firms: members that are not MiFID investment firms.
+    """
+
+    venue_lei: str = ""
+    default_capacity: Literal["DEAL", "AOTC", "MTCH", "none"] = "DEAL"
+    client_leis: dict[str, str] = {}
+    executors: dict[str, Person] = {}
+    non_investment_firms: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        for lei in (self.venue_lei, *self.client_leis.values()):
+            if lei and not is_lei(lei):
+                raise ValueError(f"{lei!r} is not an LEI: 20 characters with valid check digits")

@@ -1,0 +1,77 @@
+"""One report in the making: its scope, its events, its output and what it lacks."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from decimal import Decimal
+from itertools import chain
+from typing import IO, TYPE_CHECKING, Any
+
+from exchange.feeds.directory import Directory
+from exchange.files.safe_text import csv_line
+from exchange.model import event as e
+from exchange.model.event_scan import kinds_of
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.schedule.moments import show_moment
+from exchange.services.history.files import overlapping, seq_of, time_of
+from exchange.services.reporting.config import Config
+from exchange.services.runtime.lookups import invalid
+
+if TYPE_CHECKING:
+    from exchange.services.history.archive import Archive
+
+ORDER_EVENTS = (
+    e.Accepted,
+    e.Rejected,
+    e.Replaced,
+    e.Restated,
+    e.Triggered,
+    e.Canceled,
+    e.Expired,
+    e.Trade,
+)
+AMENDMENTS = (TradeBusted, TradeCorrected)
+
+
+@dataclass
+class Job:
+    """`problems` fail the report. `defaults` counts the records that rely on an assumption."""
+
+    config: Config
+    directory: Directory
+    out: IO[bytes]
+    period: range
+    member_id: int
+    instrument_id: int
+    threshold: Decimal | None
+    records: int = 0
+    problems: set[str] = field(default_factory=set)
+    defaults: Counter[str] = field(default_factory=Counter)
+
+    def covers(self, member_id: int, instrument_id: int) -> bool:
+        """Whether the filters admit this member and instrument."""
+        return self.member_id in {0, member_id} and self.instrument_id in {0, instrument_id}
+
+    def orders_in(self, event: Any) -> list[e.OrderState]:
+        """The orders of an event that the filters admit."""
+        orders = [event.order] if hasattr(event, "order") else [event.buy, event.sell]
+        return [one for one in orders if self.covers(one.member_id, one.instrument_id)]
+
+    def events(self, archive: Archive, *classes: type) -> Iterator[tuple[int, int, Any]]:
+        """Sequence number, time and event, for the period."""
+        first, kinds, last_ns = archive.segments[0], kinds_of(*classes), self.period.stop - 1
+        if seq_of(first) > 1 and self.period.start < time_of(first):
+            raise invalid("start_time", f"precedes the history: {show_moment(time_of(first))}")
+        if files := overlapping(archive.segments, self.period.start, last_ns):
+            for batch in chain.from_iterable(archive.after(seq_of(files[0]) - 1, last_ns)):
+                if (ts_ns := batch.head.ts_ns) in self.period:
+                    yield from ((seq, ts_ns, event) for seq, _, event in batch.of_kinds(kinds))
+
+    def write_csv(self, headings: str, rows: Iterable[Iterable[object]]) -> None:
+        """Write a table; the headings are separated by spaces."""
+        self.out.write(f"{csv_line(headings.split())}\n".encode())
+        for row in rows:
+            self.out.write(f"{csv_line(row)}\n".encode())
+            self.records += 1

@@ -1,0 +1,111 @@
+"""MiFID order records, auth.113.001.01: one for each event of an order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from exchange.model import event as e
+from exchange.model.enums import CancelReason, OrderFlag, Side
+from exchange.model.instrument import Instrument
+from exchange.schedule.moments import show_moment
+from exchange.services.audit.records import WORDS, algo_id
+from exchange.services.reporting import iso20022 as iso
+from exchange.services.reporting.job import ORDER_EVENTS, Job
+
+if TYPE_CHECKING:
+    from exchange.services.history.archive import Archive
+
+_CODES = {
+    e.Accepted: "NEWO",
+    e.Rejected: "REMO",
+    e.Replaced: "REME",
+    e.Restated: "REMA",
+    e.Triggered: "TRIG",
+    e.Expired: "EXPI",
+}
+_BY_MEMBER = {
+    CancelReason.REQUESTED,
+    CancelReason.MASS_CANCEL,
+    CancelReason.QUOTE_REPLACED,
+    CancelReason.REPLACED_TO_CUM_QTY,
+}
+_VALIDITY = {"DAY": "DAVY", "GTC": "GTCV", "IOC": "IOCV", "FOK": "FOKV", "GTD": "GTSV"}
+_SIDES: dict[int, str] = {Side.BUY: "BUYI", Side.SELL: "SELL"}
+
+
+def write(job: Job, archive: Archive) -> None:
+    """Orders for an unknown symbol belong to no book and are left out."""
+    iso.write_document(job, "auth.113.001.01", "OrdrBookRpt", _lines(job, archive))
+
+
+def _lines(job: Job, archive: Archive) -> Iterator[str]:
+    for seq, ts_ns, event in job.events(archive, *ORDER_EVENTS):
+        for order in job.orders_in(event):
+            if not (instrument := job.directory.instrument(order.instrument_id)):
+                continue
+            if not job.records:
+                start, end = map(show_moment, (job.period.start, job.period.stop))
+                period = {"FrDtTm": start, "ToDtTm": end}
+                yield iso.xml(
+                    {"RptHdr": {"RptgNtty/MktIdCd": instrument.mic, "RptgPrd/FrToDtTm": period}}
+                )
+                yield "<OrdrRpt><New>" + iso.xml({"RptId": f"{instrument.mic}/{start}/{end}"})
+            validity = WORDS["time_in_force"].get(order.time_in_force, "")
+            identity = {
+                "OrdrBookId": instrument.symbol,
+                "SeqNb": seq,
+                "TmStmp": show_moment(ts_ns),
+                "TradVn": instrument.mic,
+                "FinInstrm/Id": iso.isin(job, instrument),
+                "OrdrId": order.order_id or None,
+                "VldtyPrd/VldtyPrdCd": _VALIDITY.get(validity),
+                "OrdrRstrctn/OrdrRstrctnCd": "VFAR" if validity.startswith("AT_THE") else None,
+                "VldtyDtTm": show_moment(order.expire_ts_ns) if order.expire_ts_ns else None,
+                "EvtTp/Cd": _code(event, order),
+            }
+            job.records += 1
+            yield iso.xml(
+                {"Ordr": {"OrdrIdData": identity, "OrdrData": _data(job, instrument, event, order)}}
+            )
+    yield "</New></OrdrRpt>"
+
+
+def _code(event: Any, order: e.OrderState) -> str:
+    if isinstance(event, e.Trade):
+        return "PARF" if order.leaves_qty else "FILL"
+    if isinstance(event, e.Canceled):
+        return "CAME" if event.reason in _BY_MEMBER else "CAMO"
+    return _CODES[type(event)]
+
+
+def _data(job: Job, instrument: Instrument, event: Any, order: e.OrderState) -> iso.Tree:
+    capacity, kind = iso.capacity(order), WORDS["ord_type"].get(order.ord_type, "")
+    # An absurd value in a rejected order is left out, and must not block the whole report.
+    terms = job if order.order_id else replace(job, problems=set())
+    data = {
+        "SubmitgNtty": iso.lei(job, order.member_id),
+        "ClntId/LEI": iso.client_lei(terms, order) if capacity in {"AOTC", "MTCH"} else None,
+        "ExctgPrsn/Algo": algo_id(order.cl_ord_id) if order.order_id else None,
+        "TradgCpcty": capacity,
+        "OrdrClssfctn": {"OrdrTp": kind, "OrdrTpClssfctn": "STOP" if "STOP" in kind else "LMTO"},
+        "OrdrPrics/LmtPric": iso.price(terms, instrument, order.price),
+        "InstrData": {
+            "BuySellInd": _SIDES.get(order.side),
+            "InitlQty": iso.quantity(terms, instrument, order.order_qty),
+            "RmngQty": iso.quantity(terms, instrument, order.leaves_qty),
+            "PssvOnlyInd": bool(order.flags & OrderFlag.POST_ONLY),
+        },
+    }
+    if terms is not job and terms.problems:
+        data |= {"OrdrPrics/LmtPric": None, "InstrData": None}
+    if isinstance(event, e.Trade):
+        role = "AGRE" if event.aggressor == order.side else "PASV"
+        data["TxData"] = {
+            "TxPric/Pric": iso.price(job, instrument, event.price),
+            "TraddQty": iso.quantity(job, instrument, event.qty),
+            "PssvOrAggrssvInd": role if event.aggressor else None,
+            "TxId": event.trade_id,
+        }
+    return data

@@ -1,0 +1,1 @@
+"""Market abuse detection, alerts and cases."""

@@ -1,0 +1,117 @@
+"""Cases, kept as one replicated record per step, and alerts as API messages."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import msgspec
+
+from exchange.api.v1 import surveillance_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.feeds.directory import Directory
+from exchange.model.enums import Side
+from exchange.services.runtime import Context, lookups
+from exchange.services.surveillance.detection.state import Alert
+
+NAMESPACE = "surveillance.cases"
+STEPS_MAX = TEXT_BYTES_MAX = 1000
+STATUS_AFTER = {"reopen": "open", "escalate": "escalated", "close": "closed"}
+_ALLOWED_IN = {
+    "assign": ("open", "escalated"),
+    "comment": ("open", "escalated", "closed"),
+    "escalate": ("open",),
+    "close": ("open", "escalated"),
+    "reopen": ("closed",),
+}
+
+
+class Step(msgspec.Struct):
+    """A decision or comment."""
+
+    ts_ns: int
+    author: str
+    action: str
+    text: str
+    request_id: str
+
+
+class Case:
+    """The handling of one alert so far."""
+
+    def __init__(self, directory: Directory, alert_id: str) -> None:
+        self._id, self.status, self.assignee = alert_id, "open", ""
+        self.steps: list[Step] = []
+        while step := directory.records.decoded(NAMESPACE, self._next_key, Step):
+            self.steps.append(step)
+            self.status = STATUS_AFTER.get(step.action, self.status)
+            self.assignee = step.text if step.action == "assign" else self.assignee
+
+    @property
+    def _next_key(self) -> str:
+        return f"{self._id}/{len(self.steps):04}"
+
+    async def add(self, ctx: Context[Any], request: pb.UpdateCaseRequest, author: str) -> None:
+        """Replicate a step, unless the request is a retry."""
+        action, text = lookups.one_of("action", request.action, _ALLOWED_IN), request.text.strip()
+        if not 0 < len(text.encode()) <= TEXT_BYTES_MAX:
+            raise lookups.invalid("text", f"must have 1 to {TEXT_BYTES_MAX} bytes")
+        for step in self.steps:
+            if request.request_id and (step.author, step.request_id) == (
+                author,
+                request.request_id,
+            ):
+                if (step.action, step.text) != (action, text):
+                    raise ClientFault("CONFLICT", "this request_id was used for another step")
+                return
+        if self.status not in _ALLOWED_IN[action]:
+            raise ClientFault("FAILED_PRECONDITION", f"cannot {action}: the case is {self.status}")
+        if len(self.steps) >= STEPS_MAX and action != "close":
+            raise ClientFault(
+                "FAILED_PRECONDITION", f"after {STEPS_MAX} steps a case can only close"
+            )
+        step = Step(time.time_ns(), author, action, text, request.request_id)
+        await ctx.put_record(NAMESPACE, self._next_key, msgspec.json.encode(step), 0)
+
+
+def account_label(directory: Directory, account: int) -> str:
+    """MEMBER/ACCOUNT."""
+    return "/".join(lookups.account_names(directory, account))
+
+
+def alert_message(alert: Alert, directory: Directory, *, in_full: bool = True) -> pb.Alert:
+    """An alert with the state of its case; in full, also with evidence and steps."""
+    case, instrument = Case(directory, alert.id), alert.instrument_id
+    message = pb.Alert(
+        id=alert.id,
+        time=lookups.timestamp(alert.ts_ns),
+        pattern=alert.pattern,
+        severity=alert.severity,
+        symbol=directory.symbol(instrument),
+        accounts=[account_label(directory, account) for account in alert.accounts],
+        explanation=alert.explanation,
+        status=case.status,
+        assignee=case.assignee,
+    )
+    if not in_full:
+        return message
+    for step in case.steps:
+        message.steps.add(
+            time=lookups.timestamp(step.ts_ns),
+            author=step.author,
+            action=step.action,
+            text=step.text,
+        )
+    for act in alert.evidence:
+        message.evidence.add(
+            seq=act.seq,
+            time=lookups.timestamp(act.ts_ns),
+            kind=act.kind,
+            account=account_label(directory, act.account),
+            order_id=act.order_id,
+            trade_id=act.trade_id,
+            side=Side(act.side).name,
+            price=lookups.price_text(directory, instrument, act.price),
+            qty=lookups.qty_text(directory, instrument, act.qty),
+        )
+    return message

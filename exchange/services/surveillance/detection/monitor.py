@@ -1,0 +1,315 @@
+"""Feeds events to the detectors. The result does not depend on how they are paged."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import exp, log
+from operator import itemgetter
+from typing import Any
+
+import msgspec
+
+from exchange.feeds.directory import Directory
+from exchange.model import event as e
+from exchange.model.batch import EventBatch
+from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side
+from exchange.model.event_columns import rows
+from exchange.model.event_scan import kinds_of
+from exchange.model.instrument import Instrument
+from exchange.model.record_store import RecordChanged
+from exchange.model.units import NS_PER_S
+from exchange.services.surveillance.detection import (
+    anomaly,
+    closing,
+    front_running,
+    ignition,
+    spoofing,
+    stuffing,
+    wash,
+)
+from exchange.services.surveillance.detection.state import (
+    BUY,
+    HORIZON_NS,
+    KEPT,
+    Act,
+    Alert,
+    Finding,
+    Market,
+    Order,
+    Trader,
+    since,
+)
+from exchange.services.surveillance.thresholds import Thresholds
+from exchange.services.surveillance.watch_lists import OWNERS, owner_groups
+
+ITEMS_MAX = 500_000
+"""Orders, fills and baseline minutes in memory. Beyond it the longest idle owners are dropped."""
+
+SWEEP_EVENTS = 100_000
+TAPE_MAX = 2048
+TYPICAL_ORDERS = 500
+MINUTE_NS = 60 * NS_PER_S
+MATCHED_NS = 10 * NS_PER_S
+
+_HEAD = ("seq", "ts_ns", "kind")
+_ORDER = [
+    f"order.{name}"
+    for name in (
+        "instrument_id",
+        "account_id",
+        "order_id",
+        "side",
+        "price",
+        "leaves_qty",
+        "flags",
+        "ord_type",
+    )
+]
+_PARTY = ("account_id", "order_id", "member_id", "flags", "leaves_qty")
+_TRADE = ["instrument_id", "trade_id", "price", "qty", "aggressor"]
+_TRADE += [f"{side}.{name}" for side in ("buy", "sell") for name in _PARTY]
+_RARE = kinds_of(e.PhaseChanged, e.InstrumentChanged, InstrumentSplit, RecordChanged)
+_UNSEEN = (OrderFlag.HIDDEN | OrderFlag.DARK_BOOK).value
+_SHOWN_TYPES = {OrdType.LIMIT, OrdType.PEGGED, OrdType.MARKET_TO_LIMIT}
+_AGENCY, _PRINCIPAL = OrderFlag.AGENCY.value, OrderFlag.PRINCIPAL.value
+_ACCEPTED, _REPLACED = e.EventKind.ACCEPTED.value, e.EventKind.REPLACED.value
+_ONE_BY_ONE = {CancelReason.REQUESTED, CancelReason.QUOTE_REPLACED}
+_BY_OWNER = _ONE_BY_ONE | {
+    CancelReason.MASS_CANCEL,
+    CancelReason.SELF_TRADE_PREVENTION,
+    CancelReason.CANCEL_ON_DISCONNECT,
+    CancelReason.LINKED_ORDER_EXECUTED,
+    CancelReason.REPLACED_TO_CUM_QTY,
+    CancelReason.GOOD_TILL_DATE,
+}
+_CLOSING = {Phase.CLOSING_AUCTION, Phase.POST_CLOSE, Phase.CLOSED}
+
+
+class State(msgspec.Struct):
+    """Everything that a checkpoint holds."""
+
+    markets: dict[int, Market] = {}
+    owners: dict[str, bytes] = {}
+    minute_end_ns: int = 0
+    sweep_seq: int = 0
+    evicted: int = 0
+
+
+class Monitor:
+    """All streaming detectors."""
+
+    def __init__(self, limits: Thresholds, saved: bytes = b"{}") -> None:
+        self.limits, self.state = limits, msgspec.json.decode(saved, type=State)
+        self._groups: dict[int, int] | None = None
+        self._alerts: list[Alert] = []
+
+    def load(self, directory: Directory) -> None:
+        """Take over reference data, to start in the middle of the log."""
+        for instrument in directory.instruments():
+            self._list(instrument)
+        self.state.owners = {key: one.value for key, one in directory.records.items(OWNERS)}
+        self._groups = None
+
+    def save(self) -> bytes:
+        """The state, for the constructor."""
+        return msgspec.json.encode(self.state)
+
+    def feed(self, batches: Sequence[EventBatch]) -> list[Alert]:
+        """The alerts that the next batches raise."""
+        orders = e.Accepted, e.Canceled, e.Replaced, e.Expired
+        events = [
+            *rows(batches, orders, *_HEAD, *_ORDER, "reason", "canceled_qty"),
+            *rows(batches, e.Trade, *_HEAD, *_TRADE),
+            *rows(batches, e.BboChanged, *_HEAD, "instrument_id", "bid_price", "ask_price"),
+            *((r.seq, b.head.ts_ns, 0, r.event) for b in batches for r in b.of_kinds(_RARE)),
+        ]
+        events.sort(key=itemgetter(0))
+        handlers = {
+            0: self._rare,
+            e.EventKind.TRADE: self._trade,
+            e.EventKind.BBO_CHANGED: self._bbo,
+        }
+        state, on_order = self.state, self._order
+        for row in events:
+            if row[1] >= state.minute_end_ns:
+                self._close_minute(row[1])
+            if row[0] >= state.sweep_seq:
+                self._sweep(row[0], row[1])
+            handlers.get(row[2], on_order)(row)
+        alerts, self._alerts = self._alerts, []
+        return alerts
+
+    def _raise(self, market: Market, finding: Finding | None) -> None:
+        if finding is None or finding.pattern in self.limits.disabled:
+            return
+        alert = Alert.of(finding, market.instrument_id)
+        quiet_until_ns = self._trader(market, alert.accounts[0], alert.ts_ns).quiet_until_ns
+        if alert.ts_ns >= quiet_until_ns.get(alert.pattern, 0):
+            quiet_until_ns[alert.pattern] = alert.ts_ns + int(self.limits.cooldown_s * NS_PER_S)
+            self._alerts.append(alert)
+
+    def _trader(self, market: Market, account: int, ts_ns: int) -> Trader:
+        if self._groups is None:
+            self._groups = owner_groups(self.state.owners.values())
+        owner = self._groups.get(account, account)
+        if (trader := market.traders.get(owner)) is None:
+            trader = market.traders[owner] = Trader(owner)
+        trader.active_ns = ts_ns
+        return trader
+
+    def _bbo(self, row: Any) -> None:
+        market = self.state.markets[row[3]]
+        market.bid, market.ask = row[4:]
+
+    def _order(self, row: Any) -> None:
+        seq, ts_ns, kind, instrument, account, order_id, side, price, qty = row[:9]
+        flags, ord_type, why, canceled = row[9:]
+        market, limits = self.state.markets[instrument], self.limits
+        trader = self._trader(market, account, ts_ns)
+        old, is_near = trader.orders.pop(order_id, None), False
+        if qty and kind in {_ACCEPTED, _REPLACED}:
+            best = (market.bid if side == BUY else market.ask) or price
+            is_shown = not flags & _UNSEEN and ord_type in _SHOWN_TYPES
+            is_near = is_shown and market.move_bp(side, price, best) <= limits.bait_distance_bp
+            entry = Act("order", seq, ts_ns, account, order_id, side, price, qty)
+            _enter(market, trader, entry, is_near=is_near)
+        if not (kind == _REPLACED or why in _BY_OWNER):
+            return
+        if old is None:  # pushed out by newer orders, as happens in a burst
+            if why in _ONE_BY_ONE and ts_ns - trader.volume_ns < NS_PER_S:
+                cancel = Act("cancel", seq, ts_ns, account, order_id, side, price, canceled)
+                self._raise(market, stuffing.on_cancel(limits, trader, cancel))
+            return
+        withdrawn = max(old.leaves - qty, 0) if is_near else old.leaves
+        cancel = Act("cancel", seq, ts_ns, account, order_id, side, old.entry.price, withdrawn)
+        trader.minute[anomaly.CANCELS] += 1
+        if trader.bait and withdrawn:
+            self._raise(market, spoofing.on_cancel(limits, market, trader, cancel))
+        if kind == _REPLACED or why in _ONE_BY_ONE:
+            if ts_ns - old.entry.ts_ns < NS_PER_S:
+                self._raise(market, stuffing.on_cancel(limits, trader, cancel))
+        elif why == CancelReason.SELF_TRADE_PREVENTION and old.entry.ts_ns < ts_ns:
+            trader.flipped = [*trader.flipped[-KEPT:], (old, cancel)]
+
+    def _trade(self, row: Any) -> None:
+        seq, ts_ns, _, instrument, trade_id, price, qty, aggressor = row[:8]
+        buy_account, buy_id, buy_member, buy_flags, _ = row[8:13]
+        sell_account, sell_id, sell_member, sell_flags, _ = row[13:]
+        market, limits = self.state.markets[instrument], self.limits
+        buyer = self._trader(market, buy_account, ts_ns)
+        seller = self._trader(market, sell_account, ts_ns)
+        listed = self._groups or {}
+        if buy_account != sell_account and buy_account in listed and sell_account in listed:
+            is_wash = buyer is seller
+        else:
+            is_one = buyer is seller or (buy_member == sell_member and limits.wash_same_member)
+            is_wash = is_one and not (buy_flags | sell_flags) & _AGENCY
+        terms = price, qty, trade_id
+        buy = Act("fill", seq, ts_ns, buy_account, buy_id, BUY, *terms, seller.owner)
+        sell = Act("fill", seq, ts_ns, sell_account, sell_id, Side.SELL, *terms, buyer.owner)
+        buy.is_passive, sell.is_passive = aggressor == sell.side, aggressor == BUY
+        buy.is_wash = sell.is_wash = is_wash
+        if not buy_flags & OrderFlag.DARK_BOOK.value:
+            market.tape.append((buy, sell))
+        bid = self._fill(market, buyer, buy, row[10:13])
+        ask = self._fill(market, seller, sell, row[15:])
+        if is_wash:
+            typical = min(bid.typical, ask.typical) if bid and ask else exp(market.log_size)
+            self._raise(market, wash.on_self_trade(limits, market, buyer, sell, typical))
+        elif (
+            buyer is not seller
+            and bid
+            and ask
+            and wash.are_alike(bid.entry.qty, ask.entry.qty)
+            and abs(bid.entry.ts_ns - ask.entry.ts_ns) <= MATCHED_NS
+        ):
+            self._raise(market, wash.on_matched_trade(limits, market, buyer, buy))
+
+    def _fill(self, market: Market, trader: Trader, fill: Act, party: Any) -> Order | None:
+        member, flags, leaves = party
+        if order := trader.orders.get(fill.order_id):
+            order.leaves = leaves
+            if not leaves:
+                del trader.orders[fill.order_id]
+        trader.fills.append(fill)
+        del trader.fills[:-KEPT]
+        trader.minute[anomaly.FILLS] += 1
+        self._raise(market, spoofing.on_fill(self.limits, market, trader, fill))
+        self._raise(market, ignition.on_fill(self.limits, market, trader, fill))
+        if flags & _PRINCIPAL:
+            market.principal[member] = [*market.principal.get(member, ())[-KEPT:], fill]
+        elif flags & _AGENCY and order and (own := market.principal.get(member)):
+            self._raise(market, front_running.on_client_fill(self.limits, market, own, order, fill))
+        return order
+
+    def _rare(self, row: Any) -> None:
+        seq, ts_ns, _, event = row
+        markets = self.state.markets
+        if isinstance(event, e.InstrumentChanged):
+            self._list(event.instrument)
+        elif isinstance(event, RecordChanged):
+            if event.record.namespace == OWNERS:
+                self.state.owners[event.record.key], self._groups = event.record.value, None
+                if event.deleted:
+                    del self.state.owners[event.record.key]
+        elif isinstance(event, InstrumentSplit):  # earlier prices and sizes no longer compare
+            old = markets[event.instrument_id]
+            markets[old.instrument_id] = Market(
+                old.instrument_id, old.qty_decimals, old.price_offset
+            )
+        elif (market := markets.get(event.instrument_id)) and event.phase in _CLOSING:
+            for finding in closing.on_close(self.limits, market, ts_ns):
+                self._raise(market, finding)
+            market.phase_seq = seq
+
+    def _list(self, instrument: Instrument) -> None:
+        number = instrument.instrument_id
+        market = self.state.markets.setdefault(number, Market(number))
+        market.qty_decimals, market.price_offset = instrument.qty_decimals, instrument.price_offset
+
+    def _close_minute(self, ts_ns: int) -> None:
+        self.state.minute_end_ns = (ts_ns // MINUTE_NS + 1) * MINUTE_NS
+        for market in self.state.markets.values():
+            for trader in [one for one in market.traders.values() if any(one.minute)]:
+                self._raise(market, anomaly.close_minute(self.limits, trader))
+
+    def _sweep(self, seq: int, ts_ns: int) -> None:
+        state, start_ns = self.state, ts_ns - HORIZON_NS
+        state.sweep_seq = seq + SWEEP_EVENTS
+        markets, items = state.markets.values(), 0
+        tape_max = min(TAPE_MAX, ITEMS_MAX // 4 // (1 + sum(bool(one.tape) for one in markets)))
+        for market in markets:
+            del market.tape[: -tape_max - 1]
+            recent = ((member, since(own, start_ns)) for member, own in market.principal.items())
+            market.principal = {member: own for member, own in recent if own}
+            items += 2 * len(market.tape) + sum(map(len, market.principal.values()))
+        everyone = [(one.active_ns, one, m) for m in markets for one in m.traders.values()]
+        for active_ns, trader, market in sorted(everyone, key=itemgetter(0), reverse=True):
+            if active_ns < start_ns:
+                trader.fills, trader.flipped, trader.bait, trader.run = [], [], None, None
+            items += (
+                5
+                + len(trader.orders)
+                + len(trader.fills)
+                + len(trader.baseline)
+                + len(trader.burst)
+            )
+            if items > ITEMS_MAX:
+                del market.traders[trader.owner]
+                state.evicted += active_ns >= start_ns
+
+
+def _enter(market: Market, trader: Trader, entry: Act, *, is_near: bool) -> None:
+    qty, orders = entry.qty, trader.orders
+    before = trader.volume * exp((trader.volume_ns - entry.ts_ns) / MINUTE_NS)
+    trader.volume, trader.volume_ns = before + qty, entry.ts_ns
+    orders[entry.order_id] = Order(entry, qty, is_near, exp(market.log_size), before)
+    if len(orders) > KEPT:
+        del orders[next(iter(orders))]
+    market.order_count += market.order_count < TYPICAL_ORDERS
+    market.log_size += (log(qty) - market.log_size) / market.order_count
+    trader.minute[anomaly.ORDERS] += 1
+    trader.minute[anomaly.VOLUME] += qty
+    if trader.largest is None or qty > trader.largest.qty:
+        trader.largest = entry

@@ -1,0 +1,181 @@
+"""What the detectors remember, and the alerts that they raise. Times are log time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from hashlib import sha256
+from operator import attrgetter
+
+import msgspec
+
+from exchange.model.enums import Side
+from exchange.model.price_scale import PriceScale
+from exchange.model.units import NS_PER_S
+from exchange.services.surveillance.thresholds import HORIZON_S
+
+BUY = Side.BUY.value
+HORIZON_NS = HORIZON_S * NS_PER_S
+KEPT = 64
+"""Open orders and fills remembered per owner and instrument."""
+
+EVIDENCE_MAX = 200
+MOST = 0.8
+
+
+class Act(msgspec.Struct, array_like=True, gc=False):
+    """An order, cancel or fill. `other` is a fill's counterparty, as an owner."""
+
+    kind: str
+    seq: int
+    ts_ns: int
+    account: int
+    order_id: int
+    side: int
+    price: int
+    qty: int
+    trade_id: int = 0
+    other: int = 0
+    is_passive: bool = False
+    is_wash: bool = False
+
+
+class Order(msgspec.Struct, array_like=True, gc=False):
+    """An open order, with the typical size and its owner's recent volume at entry."""
+
+    entry: Act
+    leaves: int
+    is_near: bool
+    typical: float
+    volume_before: float
+
+
+class Bait(msgspec.Struct):
+    """Orders that stood opposite a fill of their owner."""
+
+    orders: dict[int, Act]
+    fill: Act
+    qty: int
+    cancels: list[Act] = []
+
+
+class Run(msgspec.Struct):
+    """Aggressive fills on one side, and the fills that unwind them."""
+
+    fills: list[Act]
+    exits: list[Act] = []
+
+
+class Trader(msgspec.Struct, omit_defaults=True):
+    """One owner in one instrument. An owner is named by its lowest account id."""
+
+    owner: int
+    active_ns: int = 0
+    orders: dict[int, Order] = {}
+    fills: list[Act] = []
+    quiet_until_ns: dict[str, int] = {}
+    volume: float = 0.0
+    volume_ns: int = 0
+    bait: Bait | None = None
+    flipped: list[tuple[Order, Act]] = []
+    run: Run | None = None
+    matched_buy: Act | None = None
+    burst: list[Act] = []
+    burst_count: int = 0
+    usual_cancels: float = 0.0
+    minute: list[int] = msgspec.field(default_factory=lambda: [0, 0, 0, 0])
+    largest: Act | None = None
+    baseline: list[list[float]] = []
+    score: tuple[float, str] | None = None
+
+
+class Market(msgspec.Struct):
+    """One instrument. `principal` holds members' own-account fills."""
+
+    instrument_id: int
+    qty_decimals: int = 0
+    price_offset: int = 0
+    bid: int = 0
+    ask: int = 0
+    order_count: int = 0
+    log_size: float = 0.0
+    tape: list[tuple[Act, Act]] = []
+    phase_seq: int = 0
+    traders: dict[int, Trader] = {}
+    principal: dict[int, list[Act]] = {}
+
+    def qty(self, units: int) -> str:
+        """A displayed quantity."""
+        return PriceScale(self.qty_decimals).text(units)
+
+    def move_bp(self, side: int, start: float, end: float) -> float:
+        """A price change, positive in the direction in which this side pushes."""
+        change = end - start if side == BUY else start - end
+        return 10_000 * change / (abs(start - self.price_offset) or 1)
+
+
+class Finding(msgspec.Struct):
+    """A detector's result. `strength` is the main measure over its threshold."""
+
+    pattern: str
+    strength: float
+    explanation: str
+    evidence: list[Act]
+    accounts: list[int] = []
+
+
+class Alert(msgspec.Struct):
+    """A finding with its place in the log."""
+
+    id: str
+    seq: int
+    ts_ns: int
+    pattern: str
+    severity: str
+    instrument_id: int
+    accounts: list[int]
+    explanation: str
+    evidence: list[Act]
+
+    @classmethod
+    def of(cls, finding: Finding, instrument_id: int) -> Alert:
+        """The alert, whose id depends on the events alone."""
+        evidence = sorted(finding.evidence, key=attrgetter("seq"))
+        accounts, last = finding.accounts or sorted({a.account for a in evidence}), evidence[-1]
+        name = f"{finding.pattern} {last.seq} {last.ts_ns} {accounts}"
+        grade = sum(finding.strength >= step for step in (1.5, 3))
+        return cls(
+            sha256(name.encode()).hexdigest()[:12],
+            last.seq,
+            last.ts_ns,
+            finding.pattern,
+            ("low", "medium", "high")[grade],
+            instrument_id,
+            accounts,
+            finding.explanation,
+            evidence[-EVIDENCE_MAX:],
+        )
+
+
+def total(acts: Iterable[Act]) -> int:
+    """The sum of the quantities."""
+    return sum(act.qty for act in acts)
+
+
+def net(acts: Iterable[Act], side: int) -> int:
+    """The quantity on one side less that on the other."""
+    return sum(act.qty if act.side == side else -act.qty for act in acts)
+
+
+def average_price(acts: list[Act]) -> float:
+    """Weighted by quantity."""
+    return sum(act.price * act.qty for act in acts) / total(acts)
+
+
+def since(acts: list[Act], start_ns: float) -> list[Act]:
+    """Those from a time on."""
+    return [act for act in acts if act.ts_ns >= start_ns]
+
+
+def traded(side: int) -> str:
+    """The verb for a side."""
+    return "bought" if side == BUY else "sold"

@@ -1,0 +1,89 @@
+"""What the detectors take for suspicious."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal, get_args
+
+import msgspec
+
+Pattern = Literal[
+    "spoofing",
+    "layering",
+    "wash_trade",
+    "front_running",
+    "marking_the_close",
+    "quote_stuffing",
+    "momentum_ignition",
+    "insider_trading",
+    "anomaly",
+]
+PATTERNS: tuple[str, ...] = get_args(Pattern)
+HORIZON_S = 600
+Seconds = Annotated[float, msgspec.Meta(gt=0, le=HORIZON_S)]
+Share = Annotated[float, msgspec.Meta(gt=0, le=1)]
+Factor = Annotated[float, msgspec.Meta(ge=0, le=1e6)]
+Count = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
+
+
+class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Detector thresholds. A `_size` is a multiple of the instrument's typical order.
+
+    Attributes:
+        disabled: patterns that raise no alerts.
+        cooldown_s: least time between alerts of one pattern, owner and instrument.
+        bait_size: least total of the orders that a spoofer shows.
+        bait_ratio: the same, as a multiple of the orders on the side that trades.
+        bait_share: the same, as a share of the owner's recent order volume.
+        bait_distance_bp: how far behind the best price they may be.
+        bait_age_s: how long before the fill they may be entered.
+        bait_cancel_s: how soon after it they are canceled.
+        layering_levels: from this many prices on, spoofing is layering.
+        wash_trades: least trades of an owner with itself.
+        wash_size: or else their least total.
+        wash_share: their least share of the account's volume; also applies to rings.
+        wash_same_member: whether a member's accounts have one owner unless listed otherwise.
+        ring_laps: how often a quantity must go round a ring.
+        front_size: least client order.
+        front_window_s: how long before it the member's own trades count.
+        close_window_s: the end of continuous trading that is examined.
+        close_share: least share of its volume, or of the closing auction's.
+        close_move_bp: least price move in it.
+        stuffing_cancels: least cancels and replaces in a second.
+        stuffing_ratio: the same, as a multiple of the owner's usual rate.
+        ignition_orders: least aggressive orders in a run.
+        ignition_run_s: longest run.
+        ignition_move_bp: least price move during it.
+        ignition_exit_s: how soon half of the position is sold or bought back.
+        insider_days: how long before an announcement trades count.
+        insider_ratio: least net trading, as a multiple of that in the period before.
+        anomaly_score: least robust z-score.
+    """
+
+    disabled: tuple[Pattern, ...] = ()
+    cooldown_s: Seconds = 60
+    bait_size: Factor = 4
+    bait_ratio: Factor = 4
+    bait_share: Share = 0.4
+    bait_distance_bp: Factor = 100
+    bait_age_s: Seconds = 30
+    bait_cancel_s: Seconds = 10
+    layering_levels: Count = 3
+    wash_trades: Count = 3
+    wash_size: Factor = 10
+    wash_share: Share = 0.5
+    wash_same_member: bool = True
+    ring_laps: Count = 2
+    front_size: Factor = 5
+    front_window_s: Seconds = 30
+    close_window_s: Seconds = 60
+    close_share: Share = 0.5
+    close_move_bp: Factor = 25
+    stuffing_cancels: Count = 100
+    stuffing_ratio: Factor = 5
+    ignition_orders: Count = 3
+    ignition_run_s: Seconds = 15
+    ignition_move_bp: Factor = 20
+    ignition_exit_s: Seconds = 60
+    insider_days: Annotated[float, msgspec.Meta(gt=0, le=90)] = 5
+    insider_ratio: Factor = 2
+    anomaly_score: Factor = 6

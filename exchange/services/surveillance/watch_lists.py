@@ -1,0 +1,135 @@
+"""The lists that an operator imports. Each row is a replicated record."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+
+import msgspec
+
+from exchange.errors import ClientFault
+from exchange.feeds.directory import Directory
+from exchange.model.enums import Side
+from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
+from exchange.schedule.faults import TimeFault
+from exchange.schedule.moments import parse_moment, show_moment
+from exchange.services.runtime import lookups
+from exchange.services.surveillance.detection.insider import Inquiry
+from exchange.services.surveillance.thresholds import Thresholds
+
+PREFIX = "surveillance."
+OWNERS = f"{PREFIX}owners"
+COLUMNS = {
+    "owners": ("owner", "member", "account"),
+    "insiders": ("symbol", "member", "account", "from", "to"),
+    "announcements": ("symbol", "time", "direction", "headline"),
+}
+OPTIONAL = frozenset({"account", "from", "to", "headline"})
+ROWS_PER_CALL = 200
+_DIRECTIONS = dict.fromkeys(("positive", "up", "good"), Side.BUY) | dict.fromkeys(
+    ("negative", "down", "bad"), Side.SELL
+)
+
+
+class Entry(msgspec.Struct, omit_defaults=True):
+    """A row of any list. `text` is the owner or headline."""
+
+    instrument_id: int = 0
+    account_id: int = 0
+    start_ns: int = 0
+    end_ns: int = TIMESTAMP_MAX_NS
+    side: int = 0
+    text: str = ""
+
+    @property
+    def key(self) -> str:
+        """Importing a row with the same key replaces this one."""
+        return f"{self.instrument_id}/{self.account_id}/{self.start_ns}"
+
+    def cells(self, name: str, directory: Directory) -> dict[str, str]:
+        """The row as it can be imported."""
+        member, account = lookups.account_names(directory, self.account_id)
+        cells = {
+            "member": member,
+            "account": account,
+            "symbol": directory.symbol(self.instrument_id),
+            "to": show_moment(self.end_ns) if self.end_ns < TIMESTAMP_MAX_NS else "",
+            "direction": "positive" if self.side == Side.BUY else "negative",
+            **dict.fromkeys(("from", "time"), show_moment(self.start_ns) if self.start_ns else ""),
+            **dict.fromkeys(("owner", "headline"), self.text),
+        }
+        return {column: cells[column] for column in COLUMNS[name]}
+
+
+def parse_row(name: str, given: Mapping[str, str], directory: Directory) -> list[Entry]:
+    """One entry, or one for each account of a member. Raises ClientFault."""
+    cells = defaultdict(
+        str, {lookups.one_of("column", key, COLUMNS[name]): given[key].strip() for key in given}
+    )
+    for column in COLUMNS[name]:
+        if not (cells[column] or column in OPTIONAL) or len(cells[column]) > TEXT_MAX:
+            raise lookups.invalid(column, f"must have 1 to {TEXT_MAX} characters")
+    accounts = [0]
+    if member := lookups.member_id(directory, cells["member"]):
+        accounts = [
+            a.account_id for a in directory.accounts(member) if cells["account"] in {"", a.name}
+        ]
+    if not accounts:
+        raise ClientFault("NOT_FOUND", f"{cells['member']} has no account {cells['account']!r}")
+    start_ns = _moment("from", cells["from"]) or _moment("time", cells["time"])
+    end_ns = _moment("to", cells["to"]) or TIMESTAMP_MAX_NS
+    if end_ns <= start_ns:
+        raise lookups.invalid("to", f"{cells['to']} must be after from")
+    direction = cells["direction"] and lookups.one_of("direction", cells["direction"], _DIRECTIONS)
+    instrument = lookups.instrument_id(directory, cells["symbol"])
+    side, text = _DIRECTIONS.get(direction, 0), cells["owner"] or cells["headline"]
+    return [Entry(instrument, account, start_ns, end_ns, side, text) for account in accounts]
+
+
+def _moment(column: str, text: str) -> int:
+    if column != "time" and re.fullmatch(r"\d{4}-\d\d-\d\d", text):
+        text += "T23:59:59.999999999Z" if column == "to" else "T00:00:00Z"
+    try:
+        return parse_moment(text, now_ns=time.time_ns()) if text else 0
+    except TimeFault as fault:
+        raise lookups.invalid(column, str(fault)) from fault
+
+
+def _decoded(values: Iterable[bytes]) -> Iterator[Entry]:
+    for value in values:
+        with suppress(msgspec.DecodeError, UnicodeDecodeError):  # put there by hand: not a row
+            yield msgspec.json.decode(value, type=Entry)
+
+
+def entries(directory: Directory, name: str) -> list[Entry]:
+    """The rows of a list."""
+    return list(_decoded(one.value for _, one in directory.records.items(PREFIX + name)))
+
+
+def owner_groups(values: Iterable[bytes]) -> dict[int, int]:
+    """For each listed account, the lowest account of its owner."""
+    owners = sorted((one.account_id, one.text.casefold()) for one in _decoded(values))
+    lowest: dict[str, int] = {}
+    return {account: lowest.setdefault(owner, account) for account, owner in owners}
+
+
+def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterator[Inquiry]:
+    """One for each announcement of a period whose instrument has insiders."""
+    if "insider_trading" in limits.disabled:
+        return
+    groups = owner_groups(one.value for _, one in directory.records.items(OWNERS))
+    related = defaultdict(list)
+    for account, owner in groups.items():
+        related[owner].append(account)
+    insiders: dict[int, dict[int, list[tuple[int, int]]]] = defaultdict(dict)
+    for one in entries(directory, "insiders"):
+        for account in related.get(groups.get(one.account_id, 0), [one.account_id]):
+            insiders[one.instrument_id].setdefault(account, []).append((one.start_ns, one.end_ns))
+    for news in entries(directory, "announcements"):
+        listed, accounts = directory.instrument(news.instrument_id), insiders[news.instrument_id]
+        if listed and accounts and news.start_ns in period:
+            about = news.start_ns, news.side, news.text or "an announcement"
+            yield Inquiry(news.instrument_id, listed.qty_decimals, *about, accounts, limits)
