@@ -6,7 +6,7 @@ instrument that trades at or below zero has an offset.
 
 from __future__ import annotations
 
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal, InvalidOperation  # det-ok: converts typed prices; no engine does
 from typing import Any, NamedTuple
 
 from exchange.model.enums import OrderFlag

@@ -8,6 +8,8 @@ import shlex
 
 import pytest
 
+from tests.tidy_source import ROOT
+
 
 @pytest.fixture
 def sh(exctl):
@@ -61,21 +63,21 @@ def test_prices_are_typed_and_shown_in_the_instruments_scale(sh, symbol, terms, 
 
 
 def test_option_terms_survive_an_adjustment_and_a_rename(sh):
-    listed(sh, "FB", "--tick 0.0001 --tick-table 1:0.01 --isin US30303M1027")
-    sh("cash deliver alice alice FB 10 --reason in")
-    sh("cash transfer alice bob FB 4 --position --price 10 --reason give-up")
-    option = "FB    300118C00150000"
-    terms = "--underlying FB --strike 150 --option-type call --style american --expiry +30d"
+    listed(sh, "SQ", "--tick 0.0001 --tick-table 1:0.01 --isin US30303M1027")
+    sh("cash deliver alice alice SQ 10 --reason in")
+    sh("cash transfer alice bob SQ 4 --position --price 10 --reason give-up")
+    option = "SQ    300118C00150000"
+    terms = "--underlying SQ --strike 150 --option-type call --style american --expiry +30d"
     listed(sh, option, f"--asset-class option --tick 0.05 --contract-multiplier 100 {terms}")
-    assert "tick table 1:0.01" in sh("instrument rename FB META")
+    assert "tick table 1:0.01" in sh("instrument rename SQ BLOCK")
     shown = sh(f"instrument update '{option}' --strike 75 --allocation pro_rata")
-    assert "underlying META\nstrike 75\noption type call\nstyle american" in shown
-    assert "check digit" in sh("instrument update META --isin US30303M1028", 1)
+    assert "underlying BLOCK\nstrike 75\noption type call\nstyle american" in shown
+    assert "check digit" in sh("instrument update BLOCK --isin US30303M1028", 1)
 
 
 def test_a_bond_is_priced_in_percent_of_its_face_value(sh):
     terms = "--face-value 1000 --coupon 4.25 --coupons-per-year 2 --expiry +900d"
-    shown = listed(sh, "T30", f"--asset-class bond --tick 0.01 {terms}")
+    shown = listed(sh, "T10", f"--asset-class bond --tick 0.01 {terms}")
     assert "multiplier 10\n" in shown
     assert "coupon % 4.25\n" in shown
 
@@ -102,3 +104,18 @@ def test_records(sh):
     assert "\na " in sh("record list desk")
     sh("record delete desk a --yes")
     sh("record get desk a", 1)
+
+
+def test_a_fill_tells_its_fee(sh):
+    listed(sh, "1000BABYDOGE-USDT", "--asset-class crypto --currency USDT --tick 0.01 --lot 0.1")
+    sh("fees set --symbol 1000BABYDOGE-USDT --maker-ppm 200 --taker-ppm 750")
+    sh("order submit --member alice 1000BABYDOGE-USDT buy 0.5 60000")
+    told = json.loads(sh("-o json order submit --member bob 1000BABYDOGE-USDT sell 0.5 60000"))
+    fill = told["reports"][-1]
+    assert (fill["commission"], fill["commission_currency"]) == ("22.5", "USDT")
+
+
+def test_the_examples_of_the_manual_run(sh):
+    page = (ROOT / "docs/instruments.md").read_text().replace("\\\n", "")
+    for line in re.findall(r"^exctl (.*)", page, re.MULTILINE):
+        sh(line)

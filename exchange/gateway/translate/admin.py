@@ -7,6 +7,8 @@ which the engine refuses: 0 would mean "all".
 
 from __future__ import annotations
 
+from typing import Any, cast
+
 import msgspec
 from google.protobuf.field_mask_pb2 import FieldMask
 
@@ -94,7 +96,7 @@ def updated_instrument(
             raise check.fault("update_mask", f"{path[:50]!r} is not a field that can be changed")
     merged = describe_instrument(InstrumentView(current, 0, 0, 0), directory)
     for path in mask:
-        merged.ClearField(path)  # type: ignore[arg-type]
+        merged.ClearField(cast("Any", path))
     given = [field.name for field, _ in message.ListFields() if field.name in mask]
     FieldMask(paths=given).MergeMessage(message, merged)
     bits = mask_of("expiry_ts_ns" if path == "expiry_time" else path for path in mask)
