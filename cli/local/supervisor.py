@@ -24,7 +24,7 @@ from exchange.errors import OperatorFault
 
 RESTART_S = 2.0
 STOP_S = 30.0
-SERVE = (sys.executable, "-P", "-m", "cli.exchange", "serve", "--config")
+SERVE = (sys.executable, "-P", "-m", "cli.exchange", "serve", "--ouch", "--config")
 LOG_TAIL = 2000
 
 

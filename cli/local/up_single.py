@@ -41,7 +41,7 @@ def run_single(
         log: where the output goes, of a start in the background.
         with_services: also run the default services.
     """
-    from exchange.config.node_config import NodeConfig
+    from exchange.config.node_config import NodeConfig, OuchConfig
     from exchange.node.composition import serve
 
     set_up_logging(log)
@@ -55,7 +55,7 @@ def run_single(
         tasks[0].add_done_callback(tell_failure)
 
     code = serve(
-        NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}"),
+        NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}", ouch=OuchConfig("auto")),
         on_started,
         before_stop=services.stop,
     )

@@ -26,6 +26,7 @@ from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport, Ma
 from exchange.client.aio import AsyncClient
 from exchange.client.caller import TIMEOUT_S
 from exchange.client.commands import Command
+from exchange.client.direct_calls import DirectCalls, result_of
 from exchange.client.endpoints import AFTER_FORK, Tls
 from exchange.client.local_book import LocalBook
 from exchange.client.order_session import OrderSession
@@ -117,6 +118,18 @@ def _blocking(
     @wraps(method)  # `help` shows its arguments
     def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._thread.run(method(self._client, *args, **kwargs))
+
+    return call
+
+
+def _direct(
+    method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, R]],
+) -> Callable[Concatenate[Client, P], R]:
+    @wraps(method)
+    def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        if self._thread.is_over:  # it raises, and says why
+            return self._thread.run(method(self._client, *args, **kwargs))
+        return result_of(method(self._direct_calls, *args, **kwargs))
 
     return call
 
@@ -221,6 +234,7 @@ class Client:
         self._thread = LoopThread()
         try:
             self._client = self._thread.run(make())
+            self._direct_calls = DirectCalls(self._client, self._thread.run)
         except BaseException:
             self._thread.stop()
             raise
@@ -233,7 +247,11 @@ class Client:
 
     def close(self) -> None:
         """End all calls and close the connections. Safe to call twice."""
-        self._thread.stop(self._client.close)
+        self._thread.stop(self._close)
+
+    async def _close(self) -> None:
+        self._direct_calls.disconnect()
+        await self._client.close()
 
     def executions(
         self, start_seq: int = 0, *, member: str = ""
@@ -262,13 +280,13 @@ class Client:
         session = self._client.order_session(cancel_on_disconnect=cancel_on_disconnect)
         return BlockingSession(self._thread, session)
 
-    submit_order = _blocking(AsyncClient.submit_order)
-    cancel_order = _blocking(AsyncClient.cancel_order)
-    replace_order = _blocking(AsyncClient.replace_order)
+    submit_order = _direct(AsyncClient.submit_order)
+    cancel_order = _direct(AsyncClient.cancel_order)
+    replace_order = _direct(AsyncClient.replace_order)
     mass_cancel = _blocking(AsyncClient.mass_cancel)
     mass_quote = _blocking(AsyncClient.mass_quote)
     set_quote_protection = _blocking(AsyncClient.set_quote_protection)
-    send = _blocking(AsyncClient.send)
+    send = _direct(AsyncClient.send)
     get_order = _blocking(AsyncClient.get_order)
     list_orders = _blocking(AsyncClient.list_orders)
     positions = _blocking(AsyncClient.positions)

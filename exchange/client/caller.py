@@ -201,6 +201,10 @@ class Caller:
         """Whether there are several endpoints."""
         return self._route.has_choice
 
+    @property
+    def _attempt_s(self) -> float:
+        return ATTEMPT_S_SEVERAL if self.has_choice else ATTEMPT_S
+
     def failed(self, fault: Fault, line: Line) -> None:
         """A call on `line` failed: the next one may go elsewhere."""
         self._route.on_fault(fault, line)
@@ -252,6 +256,7 @@ class Caller:
         key: str,
         *,
         attempt_s: float = 0.0,
+        attempts: Attempts | None = None,
     ) -> tuple[Answer, int]:
         """The answer to a command, and how often it was sent.
 
@@ -261,14 +266,15 @@ class Caller:
             key: idempotency key; "" for a read.
             attempt_s: longest first attempt, seconds; 0 = the usual. After one that was not
                 answered in time the next may last twice as long.
+            attempts: those already made, if any.
 
         Raises:
             OutcomeUnknownError: sent, and not answered within the timeout.
             ClientError: see errors.py.
         """
         loop = asyncio.get_running_loop()
-        attempts = Attempts(key, loop.time() + self.timeout_s, self._chance)
-        attempt_s = attempt_s or (ATTEMPT_S_SEVERAL if self.has_choice else ATTEMPT_S)
+        attempts = attempts or Attempts(key, loop.time() + self.timeout_s, self._chance)
+        attempt_s = attempt_s or self._attempt_s
         while True:
             await self.connected(attempts)
             await self._take_turn(attempts, attempt_s)

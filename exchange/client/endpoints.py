@@ -12,6 +12,7 @@ import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
+from typing import Any
 
 import grpc
 
@@ -118,8 +119,13 @@ def addresses_of(endpoints: Sequence[str]) -> list[tuple[str, int]]:
 
 
 def open_channel(
-    endpoints: Sequence[str], tls: Tls | None, *, health_service: str, target: str = ""
-) -> grpc.aio.Channel:
+    endpoints: Sequence[str],
+    tls: Tls | None,
+    *,
+    health_service: str,
+    target: str = "",
+    api: Any = grpc.aio,
+) -> Any:
     """A channel to a cluster; it connects when it is used.
 
     Args:
@@ -127,6 +133,7 @@ def open_channel(
         tls: None = without TLS.
         health_service: calls go only to nodes that say they serve it; "" reaches any that runs.
         target: `target_of(endpoints)`, if it is known already.
+        api: `grpc` for a synchronous channel.
     """
     if _first_pid() != os.getpid():
         raise RuntimeError(AFTER_FORK)
@@ -148,7 +155,7 @@ def open_channel(
     if len(endpoints) > 1 or not first_outside(endpoints):
         options.append(("grpc.enable_http_proxy", 0))  # a proxy reaches neither a list nor loopback
     if tls is None:
-        return grpc.aio.insecure_channel(target, options=options)
+        return api.insecure_channel(target, options=options)
     name = endpoints[0].rpartition(":")[0]
     if target.startswith("ip") and (len(endpoints) > 1 or not _is_ip(name.strip("[]"))):
         # Certificates are for one name or address, the target may be a list of them. Those of
@@ -157,7 +164,7 @@ def open_channel(
     credentials = grpc.ssl_channel_credentials(
         tls.root_certificates, tls.private_key, tls.certificate_chain
     )
-    return grpc.aio.secure_channel(target, credentials, options=options)
+    return api.secure_channel(target, credentials, options=options)
 
 
 def _service_config(health_service: str) -> dict[str, object]:

@@ -13,8 +13,9 @@ An abandoned channel closes when its last call ends.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import grpc
@@ -83,8 +84,9 @@ class NeverConnects(Exception):
 class Line:
     """A channel, its stubs, and how many calls run on it."""
 
-    def __init__(self, channel: grpc.aio.Channel, *, is_direct: bool) -> None:
-        self.channel = channel
+    def __init__(self, connect: Callable[..., Any], *, is_direct: bool) -> None:
+        self.open = connect
+        self.channel: grpc.aio.Channel = connect()
         self.is_direct = is_direct
         self._stubs: dict[str | type, Any] = {}
         self._calls = 0
@@ -286,10 +288,14 @@ class Route:
         return self._open(parse_endpoints(endpoint), "", is_direct=True)
 
     def _open(self, endpoints: Sequence[str], service: str, *, is_direct: bool) -> Line:
-        channel = open_channel(
-            endpoints, self._tls, health_service=service, target="" if is_direct else self._target
+        connect = partial(
+            open_channel,
+            endpoints,
+            self._tls,
+            health_service=service,
+            target="" if is_direct else self._target,
         )
-        line = Line(channel, is_direct=is_direct)
+        line = Line(connect, is_direct=is_direct)
         self._lines.append(line)
         return line
 

@@ -7,7 +7,6 @@ client needs a certificate that is not a member's, because the metrics count hid
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 
@@ -16,7 +15,7 @@ from prometheus_client import CollectorRegistry, make_wsgi_app
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.node_config import TlsConfig, check_metrics_listen
 from exchange.errors import OperatorFault
-from exchange.gateway.access.tls_context import certificate_owner, server_context
+from exchange.gateway.access.tls_context import certificate_owner, renewing_context
 
 REQUEST_S = 5.0
 HEAD_BYTES_MAX = 16 << 10
@@ -44,27 +43,13 @@ def _respond(head: str, registry: CollectorRegistry, is_ready: Callable[[], bool
     return _response(started[0][0], body, started[0][1])
 
 
-def _renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
-    """Handshakes use the files as they are now, so renewal needs no restart."""
-    context = server_context(tls)
-
-    def renew(connection: ssl.SSLObject | ssl.SSLSocket, *_: object) -> None:
-        with suppress(OperatorFault):  # the API's listener raises the alarm for unusable files
-            connection.context = server_context(tls) or connection.context
-
-    if context is not None:
-        context.verify_mode = ssl.CERT_REQUIRED
-        context.sni_callback = renew
-    return context
-
-
 async def serve_metrics(
     listen: str, tls: TlsConfig, registry: CollectorRegistry, is_ready: Callable[[], bool]
 ) -> asyncio.Server:
     """Start listening. Raises OperatorFault if the address is unprotected or taken."""
     check_metrics_listen(listen, tls)
     host, port = parse_address("metrics_listen", listen)
-    context = None if is_loopback(host) else _renewing_context(tls)
+    context = None if is_loopback(host) else renewing_context(tls)
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):

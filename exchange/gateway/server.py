@@ -46,6 +46,7 @@ from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.dispatch import Dispatcher
 from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import call_metrics
+from exchange.gateway.ouch.listener import OuchListener
 from exchange.gateway.policies import Policy
 from exchange.gateway.policies.account_scope import AccountScope
 from exchange.gateway.policies.approvals import Approvals
@@ -69,7 +70,7 @@ from exchange.gateway.services.reference_data_servicer import ReferenceDataServi
 from exchange.gateway.services.risk_servicer import RiskServicer
 from exchange.gateway.services.runtime_servicer import RuntimeServicer
 from exchange.gateway.session.codec_choice import build_codec
-from exchange.gateway.session.order_codec import OrderCodec
+from exchange.gateway.session.order_codec import NATIVE, OrderCodec
 from exchange.gateway.shutdown import Shutdown
 from exchange.gateway.steady_server import build_server
 
@@ -197,10 +198,11 @@ class GatewayServer:
         status = ClusterServicer(core, authenticator.mode, cluster)
         self._services: tuple[Bound, ...] = (_status_service(status),)
         self._market = None if only_status else cast("Core", core)
+        self._ouch: OuchListener | None = None
         policies: tuple[Policy, ...] = ()
         if self._market is not None:
             self._services += _market_services(self._market, self._codec, config, heartbeat_s)
-            self._services += _access_services(self._market, self._credentials, heartbeat_s)
+            self._services += self._access_services(self._market, heartbeat_s)
             gate, approvals = KycGate(self._market), Approvals(self._market)
             policies = gate, approvals, AccountScope(), partial(scale_guard, self._market.directory)
             self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
@@ -221,6 +223,23 @@ class GatewayServer:
             reflection_pb2_grpc.add_ServerReflectionServicer_to_server(
                 ReflectionService([*names, health.SERVICE_NAME], callers), self._server
             )
+
+    def _access_services(self, core: Core, heartbeat_s: float) -> tuple[Bound, ...]:
+        credentials = self._credentials
+        credentials.keys.use(core.directory.records)
+        access = AccessServicer(core, credentials.secret_box)
+        events = EventServicer(core, credentials.access_log, heartbeat_s=heartbeat_s)
+        runtime = RuntimeServicer(
+            core, credentials, lambda: self._ouch.endpoint if self._ouch else ""
+        )
+        trading, reading = Audience.TRADING, Audience.READING
+        return (
+            Bound(
+                _service(access_service_pb2, "AccessService"), access, trading, for_operators=True
+            ),
+            Bound(_service(runtime_service_pb2, "EventService"), events, reading),
+            Bound(_service(runtime_service_pb2, "RuntimeService"), runtime, reading),
+        )
 
     @property
     def port(self) -> int:
@@ -255,6 +274,16 @@ class GatewayServer:
             ) from error
         logging.getLogger(GRPC_LOGGER).addFilter(_is_of_concern)
         await self._server.start()
+        if self._market is not None and self._config.ouch.listen:
+            self._ouch = OuchListener(
+                self._market,
+                self._config,
+                self._credentials,
+                self._shutdown,
+                native=self._codec.name == NATIVE,
+            )
+            await self._ouch.start(self._port)
+            log.info("OUCH on %s", self._ouch.endpoint)
         self._watch = asyncio.create_task(self._until_it_ends(), name="server-watch")
         await self.show(trading=self._is_trading, reading=self._is_reading)
 
@@ -276,6 +305,8 @@ class GatewayServer:
             return
         self._health.end()
         self._shutdown.begin()
+        if self._ouch is not None:
+            self._ouch.stop()
         self.end_streams()
         if not await self._shutdown.settled(STOP_GRACE_S):
             log.warning("calls still run after %s s and are cut off", STOP_GRACE_S)
@@ -329,19 +360,6 @@ def _market_services(
         Bound(_service(record_service_pb2, "RecordService"), RecordServicer(core), trading),
         Bound(_service(ledger_service_pb2, "LedgerService"), LedgerServicer(core), reading),
         Bound(_service(latency_service_pb2, "LatencyService"), stages, trading, for_operators=True),
-    )
-
-
-def _access_services(core: Core, credentials: Credentials, heartbeat_s: float) -> tuple[Bound, ...]:
-    credentials.keys.use(core.directory.records)
-    access = AccessServicer(core, credentials.secret_box)
-    events = EventServicer(core, credentials.access_log, heartbeat_s=heartbeat_s)
-    runtime = RuntimeServicer(core, credentials)
-    trading, reading = Audience.TRADING, Audience.READING
-    return (
-        Bound(_service(access_service_pb2, "AccessService"), access, trading, for_operators=True),
-        Bound(_service(runtime_service_pb2, "EventService"), events, reading),
-        Bound(_service(runtime_service_pb2, "RuntimeService"), runtime, reading),
     )
 
 

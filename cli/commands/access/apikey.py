@@ -121,8 +121,10 @@ def revoke(app: App, key_id: str) -> None:
 
 def _show_new(app: App, made: CreateApiKeyResponse | RotateApiKeyResponse) -> None:
     cells = {name: cell(made.api_key) for name, cell in COLUMNS.items()}
+    if made.api_key.can_sign and "trade" in made.api_key.scopes:
+        cells |= {"ouch username": made.ouch_username, "ouch password": made.ouch_password}
     app.output.record(made, {"key": made.key, "secret": made.secret} | cells)
     if app.output.is_table:
         app.output.note("Store the secret now; it cannot be shown again.")
     if not made.api_key.can_sign:
-        warn("this key cannot sign Binance-style requests: the node has no auth.secrets_key_file")
+        warn("this key cannot sign requests or use OUCH: the node has no auth.secrets_key_file")

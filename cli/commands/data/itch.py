@@ -27,7 +27,7 @@ def instruments(app: App) -> None:
     Examples:
       exctl itch instruments
     """
-    from exchange.services.itch.limits import refusal
+    from exchange.model.nasdaq_limits import refusal
 
     listed = enumerate(app.run(lambda client: client.list_instruments()), 1)
     rows = [{"locate": n, "symbol": one.symbol, "refused": refusal(n, one)} for n, one in listed]

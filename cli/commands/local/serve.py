@@ -34,7 +34,8 @@ anybody who reaches the port could fill the disk with the node's log."""
     type=click.Path(dir_okay=False, path_type=Path),
     help="TOML file of the node.",
 )
-def serve_command(config_path: Path) -> None:
+@click.option("--ouch", is_flag=True, help="Serve OUCH on loopback if ouch.listen is not set.")
+def serve_command(config_path: Path, ouch: bool) -> None:
     """Run one node in the foreground until SIGINT or SIGTERM.
 
     Prints the endpoint on stdout when ready and logs to stderr.
@@ -45,6 +46,8 @@ def serve_command(config_path: Path) -> None:
     """
     os.environ.setdefault("GRPC_EXPERIMENTS", TRANSPORT)
     os.environ.setdefault("GRPC_VERBOSITY", VERBOSITY)
+
+    from msgspec.structs import replace
 
     from cli.local.local_exchange import forget_endpoint, write_endpoint
     from exchange.config.node_config import load_config
@@ -57,6 +60,8 @@ def serve_command(config_path: Path) -> None:
     except OperatorFault as error:
         click.echo(f"exchange: {error}", err=True)
         sys.exit(exit_codes.USAGE)
+    if ouch and not config.ouch.listen:
+        config = replace(config, ouch=replace(config.ouch, listen="auto"))
     data = Path(config.data_dir)
     served = False
 

@@ -51,16 +51,20 @@ class CreateApiKeyRequest(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., operator: _Optional[str] = ..., user: _Optional[str] = ..., scopes: _Optional[_Iterable[str]] = ..., label: _Optional[str] = ..., lifetime_s: _Optional[int] = ..., allowed_networks: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CreateApiKeyResponse(_message.Message):
-    __slots__ = ("header", "key", "secret", "api_key")
+    __slots__ = ("header", "key", "secret", "api_key", "ouch_username", "ouch_password")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     SECRET_FIELD_NUMBER: _ClassVar[int]
     API_KEY_FIELD_NUMBER: _ClassVar[int]
+    OUCH_USERNAME_FIELD_NUMBER: _ClassVar[int]
+    OUCH_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     key: str
     secret: str
     api_key: ApiKey
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., key: _Optional[str] = ..., secret: _Optional[str] = ..., api_key: _Optional[_Union[ApiKey, _Mapping]] = ...) -> None: ...
+    ouch_username: str
+    ouch_password: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., key: _Optional[str] = ..., secret: _Optional[str] = ..., api_key: _Optional[_Union[ApiKey, _Mapping]] = ..., ouch_username: _Optional[str] = ..., ouch_password: _Optional[str] = ...) -> None: ...
 
 class RotateApiKeyRequest(_message.Message):
     __slots__ = ("request_id", "key", "grace_s")
@@ -73,16 +77,20 @@ class RotateApiKeyRequest(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., key: _Optional[str] = ..., grace_s: _Optional[int] = ...) -> None: ...
 
 class RotateApiKeyResponse(_message.Message):
-    __slots__ = ("header", "key", "secret", "api_key")
+    __slots__ = ("header", "key", "secret", "api_key", "ouch_username", "ouch_password")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     SECRET_FIELD_NUMBER: _ClassVar[int]
     API_KEY_FIELD_NUMBER: _ClassVar[int]
+    OUCH_USERNAME_FIELD_NUMBER: _ClassVar[int]
+    OUCH_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     key: str
     secret: str
     api_key: ApiKey
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., key: _Optional[str] = ..., secret: _Optional[str] = ..., api_key: _Optional[_Union[ApiKey, _Mapping]] = ...) -> None: ...
+    ouch_username: str
+    ouch_password: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., key: _Optional[str] = ..., secret: _Optional[str] = ..., api_key: _Optional[_Union[ApiKey, _Mapping]] = ..., ouch_username: _Optional[str] = ..., ouch_password: _Optional[str] = ...) -> None: ...
 
 class RevokeApiKeyRequest(_message.Message):
     __slots__ = ("key",)

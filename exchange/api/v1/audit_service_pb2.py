@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/audit_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfb\x02\n\x0b\x41uditRecord\x12\r\n\x05index\x18\x01 \x01(\x04\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0b\n\x03seq\x18\x04 \x01(\x04\x12\x0e\n\x06member\x18\x05 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x06 \x01(\t\x12\x0e\n\x06symbol\x18\x07 \x01(\t\x12\x10\n\x08order_id\x18\x08 \x01(\x04\x12\x11\n\tcl_ord_id\x18\t \x01(\t\x12\x0f\n\x07\x61lgo_id\x18\n \x01(\t\x12\x10\n\x08trade_id\x18\x0b \x01(\x04\x12\x0c\n\x04side\x18\x0c \x01(\t\x12\r\n\x05price\x18\r \x01(\t\x12\x0b\n\x03qty\x18\x0e \x01(\t\x12\x11\n\tprincipal\x18\x0f \x01(\t\x12\x0c\n\x04role\x18\x10 \x01(\t\x12\x12\n\ncredential\x18\x11 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x12 \x01(\t\x12\x0f\n\x07gateway\x18\x13 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x14 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x15 \x01(\t\"R\n\x0c\x41uditSegment\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0b\x66irst_index\x18\x02 \x01(\x04\x12\x11\n\ttree_size\x18\x03 \x01(\x04\x12\x0c\n\x04root\x18\x04 \x01(\t\"\xad\x02\n\x17SearchAuditTrailRequest\x12\x10\n\x08order_id\x18\x01 \x01(\x04\x12\x10\n\x08trade_id\x18\x02 \x01(\x04\x12\x0e\n\x06member\x18\x03 \x01(\t\x12\x0e\n\x06symbol\x18\x04 \x01(\t\x12\r\n\x05kinds\x18\x05 \x03(\t\x12\x11\n\tprincipal\x18\x06 \x01(\t\x12\x11\n\tcl_ord_id\x18\x07 \x01(\t\x12.\n\nstart_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nd_time\x18\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x14\n\x0cnewest_first\x18\n \x01(\x08\x12\x11\n\tpage_size\x18\x0b \x01(\r\x12\x12\n\npage_token\x18\x0c \x01(\t\"b\n\x18SearchAuditTrailResponse\x12-\n\x07records\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AuditRecord\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x15\n\x13GetAuditKeysRequest\"(\n\x14GetAuditKeysResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"+\n\x15RotateAuditKeyRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\"(\n\x16RotateAuditKeyResponse\x12\x0e\n\x06key_id\x18\x01 \x01(\t\")\n\x13GetAuditHeadRequest\x12\x12\n\nsince_size\x18\x01 \x01(\x04\"(\n\x14GetAuditHeadResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"*\n\x16GetTradeReceiptRequest\x12\x10\n\x08trade_id\x18\x01 \x01(\x04\"+\n\x17GetTradeReceiptResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"\x19\n\x17SealAuditSegmentRequest\"(\n\x18SealAuditSegmentResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\"\x1a\n\x18ListAuditSegmentsRequest\"L\n\x19ListAuditSegmentsResponse\x12/\n\x08segments\x18\x01 \x03(\x0b\x32\x1d.exchange.api.v1.AuditSegment\"\x17\n\x15ReadAuditTrailRequest\"&\n\x16ReadAuditTrailResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x32\xb4\x06\n\x0c\x41uditService\x12g\n\x10SearchAuditTrail\x12(.exchange.api.v1.SearchAuditTrailRequest\x1a).exchange.api.v1.SearchAuditTrailResponse\x12[\n\x0cGetAuditKeys\x12$.exchange.api.v1.GetAuditKeysRequest\x1a%.exchange.api.v1.GetAuditKeysResponse\x12\x61\n\x0eRotateAuditKey\x12&.exchange.api.v1.RotateAuditKeyRequest\x1a\'.exchange.api.v1.RotateAuditKeyResponse\x12[\n\x0cGetAuditHead\x12$.exchange.api.v1.GetAuditHeadRequest\x1a%.exchange.api.v1.GetAuditHeadResponse\x12\x64\n\x0fGetTradeReceipt\x12\'.exchange.api.v1.GetTradeReceiptRequest\x1a(.exchange.api.v1.GetTradeReceiptResponse\x12g\n\x10SealAuditSegment\x12(.exchange.api.v1.SealAuditSegmentRequest\x1a).exchange.api.v1.SealAuditSegmentResponse\x12j\n\x11ListAuditSegments\x12).exchange.api.v1.ListAuditSegmentsRequest\x1a*.exchange.api.v1.ListAuditSegmentsResponse\x12\x63\n\x0eReadAuditTrail\x12&.exchange.api.v1.ReadAuditTrailRequest\x1a\'.exchange.api.v1.ReadAuditTrailResponse0\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/audit_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xad\x03\n\x0b\x41uditRecord\x12\r\n\x05index\x18\x01 \x01(\x04\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0b\n\x03seq\x18\x04 \x01(\x04\x12\x0e\n\x06member\x18\x05 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x06 \x01(\t\x12\x0e\n\x06symbol\x18\x07 \x01(\t\x12\x10\n\x08order_id\x18\x08 \x01(\x04\x12\x11\n\tcl_ord_id\x18\t \x01(\t\x12\x0f\n\x07\x61lgo_id\x18\n \x01(\t\x12\x10\n\x08trade_id\x18\x0b \x01(\x04\x12\x0c\n\x04side\x18\x0c \x01(\t\x12\r\n\x05price\x18\r \x01(\t\x12\x0b\n\x03qty\x18\x0e \x01(\t\x12\x11\n\tprincipal\x18\x0f \x01(\t\x12\x0c\n\x04role\x18\x10 \x01(\t\x12\x12\n\ncredential\x18\x11 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x12 \x01(\t\x12\x0f\n\x07gateway\x18\x13 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x14 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x15 \x01(\t\x12\x30\n\x0c\x61rrival_time\x18\x16 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"R\n\x0c\x41uditSegment\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0b\x66irst_index\x18\x02 \x01(\x04\x12\x11\n\ttree_size\x18\x03 \x01(\x04\x12\x0c\n\x04root\x18\x04 \x01(\t\"\xad\x02\n\x17SearchAuditTrailRequest\x12\x10\n\x08order_id\x18\x01 \x01(\x04\x12\x10\n\x08trade_id\x18\x02 \x01(\x04\x12\x0e\n\x06member\x18\x03 \x01(\t\x12\x0e\n\x06symbol\x18\x04 \x01(\t\x12\r\n\x05kinds\x18\x05 \x03(\t\x12\x11\n\tprincipal\x18\x06 \x01(\t\x12\x11\n\tcl_ord_id\x18\x07 \x01(\t\x12.\n\nstart_time\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nd_time\x18\t \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x14\n\x0cnewest_first\x18\n \x01(\x08\x12\x11\n\tpage_size\x18\x0b \x01(\r\x12\x12\n\npage_token\x18\x0c \x01(\t\"b\n\x18SearchAuditTrailResponse\x12-\n\x07records\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AuditRecord\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x15\n\x13GetAuditKeysRequest\"(\n\x14GetAuditKeysResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"+\n\x15RotateAuditKeyRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\"(\n\x16RotateAuditKeyResponse\x12\x0e\n\x06key_id\x18\x01 \x01(\t\")\n\x13GetAuditHeadRequest\x12\x12\n\nsince_size\x18\x01 \x01(\x04\"(\n\x14GetAuditHeadResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"*\n\x16GetTradeReceiptRequest\x12\x10\n\x08trade_id\x18\x01 \x01(\x04\"+\n\x17GetTradeReceiptResponse\x12\x10\n\x08\x64ocument\x18\x01 \x01(\t\"\x19\n\x17SealAuditSegmentRequest\"(\n\x18SealAuditSegmentResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\"\x1a\n\x18ListAuditSegmentsRequest\"L\n\x19ListAuditSegmentsResponse\x12/\n\x08segments\x18\x01 \x03(\x0b\x32\x1d.exchange.api.v1.AuditSegment\"\x17\n\x15ReadAuditTrailRequest\"&\n\x16ReadAuditTrailResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x32\xb4\x06\n\x0c\x41uditService\x12g\n\x10SearchAuditTrail\x12(.exchange.api.v1.SearchAuditTrailRequest\x1a).exchange.api.v1.SearchAuditTrailResponse\x12[\n\x0cGetAuditKeys\x12$.exchange.api.v1.GetAuditKeysRequest\x1a%.exchange.api.v1.GetAuditKeysResponse\x12\x61\n\x0eRotateAuditKey\x12&.exchange.api.v1.RotateAuditKeyRequest\x1a\'.exchange.api.v1.RotateAuditKeyResponse\x12[\n\x0cGetAuditHead\x12$.exchange.api.v1.GetAuditHeadRequest\x1a%.exchange.api.v1.GetAuditHeadResponse\x12\x64\n\x0fGetTradeReceipt\x12\'.exchange.api.v1.GetTradeReceiptRequest\x1a(.exchange.api.v1.GetTradeReceiptResponse\x12g\n\x10SealAuditSegment\x12(.exchange.api.v1.SealAuditSegmentRequest\x1a).exchange.api.v1.SealAuditSegmentResponse\x12j\n\x11ListAuditSegments\x12).exchange.api.v1.ListAuditSegmentsRequest\x1a*.exchange.api.v1.ListAuditSegmentsResponse\x12\x63\n\x0eReadAuditTrail\x12&.exchange.api.v1.ReadAuditTrailRequest\x1a\'.exchange.api.v1.ReadAuditTrailResponse0\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,41 +33,41 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'exchange.api.v1.audit_servi
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_AUDITRECORD']._serialized_start=90
-  _globals['_AUDITRECORD']._serialized_end=469
-  _globals['_AUDITSEGMENT']._serialized_start=471
-  _globals['_AUDITSEGMENT']._serialized_end=553
-  _globals['_SEARCHAUDITTRAILREQUEST']._serialized_start=556
-  _globals['_SEARCHAUDITTRAILREQUEST']._serialized_end=857
-  _globals['_SEARCHAUDITTRAILRESPONSE']._serialized_start=859
-  _globals['_SEARCHAUDITTRAILRESPONSE']._serialized_end=957
-  _globals['_GETAUDITKEYSREQUEST']._serialized_start=959
-  _globals['_GETAUDITKEYSREQUEST']._serialized_end=980
-  _globals['_GETAUDITKEYSRESPONSE']._serialized_start=982
-  _globals['_GETAUDITKEYSRESPONSE']._serialized_end=1022
-  _globals['_ROTATEAUDITKEYREQUEST']._serialized_start=1024
-  _globals['_ROTATEAUDITKEYREQUEST']._serialized_end=1067
-  _globals['_ROTATEAUDITKEYRESPONSE']._serialized_start=1069
-  _globals['_ROTATEAUDITKEYRESPONSE']._serialized_end=1109
-  _globals['_GETAUDITHEADREQUEST']._serialized_start=1111
-  _globals['_GETAUDITHEADREQUEST']._serialized_end=1152
-  _globals['_GETAUDITHEADRESPONSE']._serialized_start=1154
-  _globals['_GETAUDITHEADRESPONSE']._serialized_end=1194
-  _globals['_GETTRADERECEIPTREQUEST']._serialized_start=1196
-  _globals['_GETTRADERECEIPTREQUEST']._serialized_end=1238
-  _globals['_GETTRADERECEIPTRESPONSE']._serialized_start=1240
-  _globals['_GETTRADERECEIPTRESPONSE']._serialized_end=1283
-  _globals['_SEALAUDITSEGMENTREQUEST']._serialized_start=1285
-  _globals['_SEALAUDITSEGMENTREQUEST']._serialized_end=1310
-  _globals['_SEALAUDITSEGMENTRESPONSE']._serialized_start=1312
-  _globals['_SEALAUDITSEGMENTRESPONSE']._serialized_end=1352
-  _globals['_LISTAUDITSEGMENTSREQUEST']._serialized_start=1354
-  _globals['_LISTAUDITSEGMENTSREQUEST']._serialized_end=1380
-  _globals['_LISTAUDITSEGMENTSRESPONSE']._serialized_start=1382
-  _globals['_LISTAUDITSEGMENTSRESPONSE']._serialized_end=1458
-  _globals['_READAUDITTRAILREQUEST']._serialized_start=1460
-  _globals['_READAUDITTRAILREQUEST']._serialized_end=1483
-  _globals['_READAUDITTRAILRESPONSE']._serialized_start=1485
-  _globals['_READAUDITTRAILRESPONSE']._serialized_end=1523
-  _globals['_AUDITSERVICE']._serialized_start=1526
-  _globals['_AUDITSERVICE']._serialized_end=2346
+  _globals['_AUDITRECORD']._serialized_end=519
+  _globals['_AUDITSEGMENT']._serialized_start=521
+  _globals['_AUDITSEGMENT']._serialized_end=603
+  _globals['_SEARCHAUDITTRAILREQUEST']._serialized_start=606
+  _globals['_SEARCHAUDITTRAILREQUEST']._serialized_end=907
+  _globals['_SEARCHAUDITTRAILRESPONSE']._serialized_start=909
+  _globals['_SEARCHAUDITTRAILRESPONSE']._serialized_end=1007
+  _globals['_GETAUDITKEYSREQUEST']._serialized_start=1009
+  _globals['_GETAUDITKEYSREQUEST']._serialized_end=1030
+  _globals['_GETAUDITKEYSRESPONSE']._serialized_start=1032
+  _globals['_GETAUDITKEYSRESPONSE']._serialized_end=1072
+  _globals['_ROTATEAUDITKEYREQUEST']._serialized_start=1074
+  _globals['_ROTATEAUDITKEYREQUEST']._serialized_end=1117
+  _globals['_ROTATEAUDITKEYRESPONSE']._serialized_start=1119
+  _globals['_ROTATEAUDITKEYRESPONSE']._serialized_end=1159
+  _globals['_GETAUDITHEADREQUEST']._serialized_start=1161
+  _globals['_GETAUDITHEADREQUEST']._serialized_end=1202
+  _globals['_GETAUDITHEADRESPONSE']._serialized_start=1204
+  _globals['_GETAUDITHEADRESPONSE']._serialized_end=1244
+  _globals['_GETTRADERECEIPTREQUEST']._serialized_start=1246
+  _globals['_GETTRADERECEIPTREQUEST']._serialized_end=1288
+  _globals['_GETTRADERECEIPTRESPONSE']._serialized_start=1290
+  _globals['_GETTRADERECEIPTRESPONSE']._serialized_end=1333
+  _globals['_SEALAUDITSEGMENTREQUEST']._serialized_start=1335
+  _globals['_SEALAUDITSEGMENTREQUEST']._serialized_end=1360
+  _globals['_SEALAUDITSEGMENTRESPONSE']._serialized_start=1362
+  _globals['_SEALAUDITSEGMENTRESPONSE']._serialized_end=1402
+  _globals['_LISTAUDITSEGMENTSREQUEST']._serialized_start=1404
+  _globals['_LISTAUDITSEGMENTSREQUEST']._serialized_end=1430
+  _globals['_LISTAUDITSEGMENTSRESPONSE']._serialized_start=1432
+  _globals['_LISTAUDITSEGMENTSRESPONSE']._serialized_end=1508
+  _globals['_READAUDITTRAILREQUEST']._serialized_start=1510
+  _globals['_READAUDITTRAILREQUEST']._serialized_end=1533
+  _globals['_READAUDITTRAILRESPONSE']._serialized_start=1535
+  _globals['_READAUDITTRAILRESPONSE']._serialized_end=1573
+  _globals['_AUDITSERVICE']._serialized_start=1576
+  _globals['_AUDITSERVICE']._serialized_end=2396
 # @@protoc_insertion_point(module_scope)

@@ -10,7 +10,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AuditRecord(_message.Message):
-    __slots__ = ("index", "time", "kind", "seq", "member", "account", "symbol", "order_id", "cl_ord_id", "algo_id", "trade_id", "side", "price", "qty", "principal", "role", "credential", "address", "gateway", "action", "detail")
+    __slots__ = ("index", "time", "kind", "seq", "member", "account", "symbol", "order_id", "cl_ord_id", "algo_id", "trade_id", "side", "price", "qty", "principal", "role", "credential", "address", "gateway", "action", "detail", "arrival_time")
     INDEX_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -32,6 +32,7 @@ class AuditRecord(_message.Message):
     GATEWAY_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DETAIL_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_TIME_FIELD_NUMBER: _ClassVar[int]
     index: int
     time: _timestamp_pb2.Timestamp
     kind: str
@@ -53,7 +54,8 @@ class AuditRecord(_message.Message):
     gateway: str
     action: str
     detail: str
-    def __init__(self, index: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[str] = ..., seq: _Optional[int] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., order_id: _Optional[int] = ..., cl_ord_id: _Optional[str] = ..., algo_id: _Optional[str] = ..., trade_id: _Optional[int] = ..., side: _Optional[str] = ..., price: _Optional[str] = ..., qty: _Optional[str] = ..., principal: _Optional[str] = ..., role: _Optional[str] = ..., credential: _Optional[str] = ..., address: _Optional[str] = ..., gateway: _Optional[str] = ..., action: _Optional[str] = ..., detail: _Optional[str] = ...) -> None: ...
+    arrival_time: _timestamp_pb2.Timestamp
+    def __init__(self, index: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[str] = ..., seq: _Optional[int] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., order_id: _Optional[int] = ..., cl_ord_id: _Optional[str] = ..., algo_id: _Optional[str] = ..., trade_id: _Optional[int] = ..., side: _Optional[str] = ..., price: _Optional[str] = ..., qty: _Optional[str] = ..., principal: _Optional[str] = ..., role: _Optional[str] = ..., credential: _Optional[str] = ..., address: _Optional[str] = ..., gateway: _Optional[str] = ..., action: _Optional[str] = ..., detail: _Optional[str] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class AuditSegment(_message.Message):
     __slots__ = ("name", "first_index", "tree_size", "root")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from exchange.config.node_config import TlsConfig
@@ -26,6 +27,20 @@ def server_context(tls: TlsConfig) -> ssl.SSLContext | None:
     except OSError as error:
         files = ", ".join(filter(None, (tls.certificate_file, tls.key_file, tls.client_ca_file)))
         raise OperatorFault(f"[tls]: cannot use {files}: {error}") from error
+    return context
+
+
+def renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
+    """Handshakes use the files as they are now, so renewal needs no restart."""
+    context = server_context(tls)
+
+    def renew(connection: ssl.SSLObject | ssl.SSLSocket, *_: object) -> None:
+        with suppress(OperatorFault):  # the API's listener raises the alarm for unusable files
+            connection.context = server_context(tls) or connection.context
+
+    if context is not None:
+        context.verify_mode = ssl.CERT_REQUIRED if tls.client_ca_file else ssl.CERT_NONE
+        context.sni_callback = renew
     return context
 
 

@@ -1,6 +1,18 @@
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 SOURCES_ID: str
+
+def ouch_orders(
+    data: bytearray, limit: int, prefix: str, template: Callable[[bytes], bytes], /
+) -> tuple[int, bytes, int]: ...
+def ouch_reports(
+    batch: bytes,
+    member_id: int,
+    prefix: str,
+    template: Callable[[bytes], bytes],
+    cancel_codes: bytes,
+    /,
+) -> list[bytes | int]: ...
 
 class Codec:
     def reason(self, number: int, text: str, /) -> None: ...

@@ -32,6 +32,7 @@ from exchange.gateway.access.permissions import (
 from exchange.gateway.access.principal import ALL_SCOPES, Principal
 from exchange.gateway.access.sealed_secrets import SecretBox
 from exchange.gateway.call import Call
+from exchange.gateway.ouch.logins import login_of
 from exchange.gateway.ports import Core
 from exchange.gateway.services.managed_records import record_page, write_record
 from exchange.gateway.services.user_servicer import UserServicer, check_name, derived_id, manages
@@ -86,7 +87,9 @@ class AccessServicer(UserServicer):
             check_name(request.operator, "operator")
         secret, made = await self._issue(call, request.request_id, wanted)
         header = response_header(self._core)
-        return pb.CreateApiKeyResponse(header=header, key=made.key, secret=secret, api_key=made)
+        done = pb.CreateApiKeyResponse(header=header, key=made.key, secret=secret, api_key=made)
+        done.ouch_username, done.ouch_password = login_of(made.key, secret)
+        return done
 
     async def RotateApiKey(
         self, request: pb.RotateApiKeyRequest, call: Call
@@ -101,7 +104,9 @@ class AccessServicer(UserServicer):
         old = replace(old, expires=min(old.expires or end, end))
         await write_record(self._core, call, KEYS, request.key, old)
         header = response_header(self._core)
-        return pb.RotateApiKeyResponse(header=header, key=made.key, secret=secret, api_key=made)
+        done = pb.RotateApiKeyResponse(header=header, key=made.key, secret=secret, api_key=made)
+        done.ouch_username, done.ouch_password = login_of(made.key, secret)
+        return done
 
     async def RevokeApiKey(
         self, request: pb.RevokeApiKeyRequest, call: Call

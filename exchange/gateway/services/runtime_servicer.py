@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import time
+from collections.abc import Callable
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.feeds.records import Records
@@ -38,7 +39,8 @@ def consumer_positions(records: Records) -> dict[str, int]:
 class RuntimeServicer:
     """Answers RuntimeService."""
 
-    def __init__(self, core: Core, credentials: Credentials) -> None:
+    def __init__(self, core: Core, credentials: Credentials, ouch: Callable[[], str]) -> None:
+        self._ouch = ouch
         self._core = core
         self._credentials = credentials
         self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
@@ -62,6 +64,7 @@ class RuntimeServicer:
             role=core.role,
             last_seq=core.last_seq,
             auth_mode=authenticator.mode,
+            ouch_endpoint=self._ouch(),
         )
         if isinstance(authenticator, TokenAuthenticator):
             response.tokens_version = authenticator.version

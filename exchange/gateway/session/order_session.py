@@ -11,7 +11,6 @@ before the end come before it in the log.
 from __future__ import annotations
 
 import asyncio
-import uuid
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from typing import Any
@@ -20,24 +19,16 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import (
     ClientFault,
     ExchangeError,
-    NotLeader,
     NotServing,
-    OutcomeUnknown,
     Overloaded,
 )
 from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
+from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.gateway.session.order_codec import OrderCodec, RefusedCommand, SessionMessage
 from exchange.gateway.session.session_machine import SessionMachine
-from exchange.gateway.translate.admin_outcome import raise_if_refused
 from exchange.gateway.translate.header import response_header
 from exchange.model.batch import Outcome
-from exchange.model.codec import encode_command
-from exchange.model.command import SessionClosed, SessionOpened
-from exchange.model.event import SessionChanged
-from exchange.model.event_scan import kinds_of
-
-_CHANGE = kinds_of(SessionChanged)
 
 RESPONSE_BYTES_MAX = 1 << 20
 """Results in one response message; clients take 4 MiB by default, one result may exceed this."""
@@ -45,9 +36,6 @@ RESPONSE_BYTES_MAX = 1 << 20
 WAITING_BYTES_MAX = 64 << 20
 """Events behind answers that wait for the client to read. An answer holds all events of its entry,
 those of others too: without a bound one client that sends and does not read takes all memory."""
-
-CLOSE_AGAIN_S = 0.25
-"""Between attempts to log the end of a session while this node leads and takes no commands."""
 
 
 class _Arrivals:
@@ -209,16 +197,9 @@ class OrderSession:
         )
 
     async def _open(self, *, cancel_on_disconnect: bool) -> bytes:
-        command = SessionOpened(
-            member_id=self._member_id,
-            cancel_on_disconnect=int(cancel_on_disconnect),
-            request_id=str(uuid.uuid4()),
+        self._session_id, outcome = await open_session(
+            self._core, self._member_id, cancel_on_disconnect=cancel_on_disconnect
         )
-        outcome = await self._core.submit(encode_command(command), 1, owner=self._member_id)
-        raise_if_refused(outcome)
-        changed = [record.event for record in outcome.of_kinds(_CHANGE)]
-        opened = [event for event in changed if isinstance(event, SessionChanged)]
-        self._session_id = opened[0].session_id
         self._logged_on.set()
         ack = pb.LogonAck(
             session_id=self._session_id,
@@ -303,25 +284,7 @@ class OrderSession:
             await self._progress.wait()
         if opening.cancelled() or opening.exception() is not None:
             return  # there is no session; `run` told why
-        await self._log_end(reason)
-
-    # As long as it takes: whoever asked for it relies on its orders being canceled. Only the end of
-    # the leadership relieves us, as the first entry of the next one closes every session.
-    async def _log_end(self, reason: str) -> None:
-        body = encode_command(SessionClosed(session_id=self._session_id, reason=reason))
-        while True:
-            try:
-                await self._core.submit(body, 1)
-            except Overloaded as error:
-                await asyncio.sleep(error.retry_after_ms / 1000)
-            except (NotLeader, OutcomeUnknown):
-                return
-            except NotServing as error:  # else it has no lease, or no second copy, for a while
-                if error.reason == "STOPPING" or self._call.shutdown.begun:
-                    return
-                await asyncio.sleep(CLOSE_AGAIN_S)
-            else:
-                return
+        await close_session(self._core, self._call.shutdown, self._session_id, reason)
 
 
 async def _first(messages: AsyncIterator[bytes]) -> bytes | None:

@@ -71,6 +71,8 @@ def event_records(
         if origin and (record.principal or not is_counterparty):
             for name in _ORIGIN:
                 setattr(record, name, getattr(origin, name))
+            if origin.arrival_ts_ns:
+                record.arrival_time.FromNanoseconds(origin.arrival_ts_ns)
         yield record
 
 

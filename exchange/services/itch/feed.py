@@ -20,8 +20,8 @@ from exchange.model.enums import BreakerScope, Phase
 from exchange.model.event import Event, InstrumentChanged, PhaseChanged
 from exchange.model.event_scan import kinds_of
 from exchange.model.instrument import Instrument
+from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
 from exchange.model.native import _scan
-from exchange.services.itch.limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
 from exchange.services.marketdata.candles import DAY
 
 _CONTROL = kinds_of(InstrumentChanged, PhaseChanged, Indicative, BreakerTripped)

@@ -84,11 +84,12 @@ class ServiceHost:
     @property
     def endpoints(self) -> dict[str, str]:
         """Endpoints by protocol; a service's gRPC port is under `NAME-grpc`."""
+        ouch = self.shared.link.latest.ouch_endpoint  # of the primary
         return {
             f"{name}-grpc" if protocol == "grpc" else protocol: endpoint
             for name, runner in self.runners.items()
             for protocol, endpoint in runner.context.endpoints.items()
-        }
+        } | ({"ouch": ouch} if ouch else {})
 
     async def stop(self) -> None:
         """Stop the services, deregister and disconnect."""

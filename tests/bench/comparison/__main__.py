@@ -4,6 +4,7 @@
     python -m tests.bench.comparison engine --tape FILE --cpptrader PROGRAM
     python -m tests.bench.comparison margin
     python -m tests.bench.comparison replicated
+    python -m tests.bench.comparison latency
 
 FILE is a workload of github.com/flash1-dev/matching-engine-benchmark. `PROGRAM FILE` must replay it
 and print its CPU seconds and number of trades. LOCKSTEP_RELEASED_BUILD adds release 0.1.0.
@@ -26,7 +27,7 @@ def main(arguments=None):
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
-    parser.add_argument("row", choices=("library", "engine", "margin", "replicated"))
+    parser.add_argument("row", choices=("library", "engine", "margin", "replicated", "latency"))
     parser.add_argument("--tape", type=Path, metavar="FILE")
     parser.add_argument("--cpptrader", metavar="PROGRAM")
     parser.add_argument("--runs", type=int, default=5)

@@ -214,7 +214,7 @@ async def test_the_end_of_a_session_waits_until_the_log_takes_it(
         refusals += 1
         raise error
 
-    monkeypatch.setattr(order_session, "CLOSE_AGAIN_S", 0.001)
+    monkeypatch.setattr("exchange.gateway.session.logged_session.CLOSE_AGAIN_S", 0.001)
     stream, _ = await _open(venue, cancel_on_disconnect=True)
     await stream.write(pb.OrderSessionRequest(commands=_orders(0, 3)))
     await _results(stream, 3)

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <array>
+#include <stdexcept>
 #include <utility>
 
 #include "answers.hpp"
+#include "ouch.hpp"
 #include "requests.hpp"
 #include "streams.hpp"
 
@@ -47,7 +49,7 @@ bool guarded(Work&& work) {
   } catch (const std::bad_alloc&) {
     PyErr_NoMemory();
   } catch (const std::exception& e) {
-    PyErr_SetString(PyExc_RuntimeError, e.what());
+    if (!PyErr_Occurred()) PyErr_SetString(PyExc_RuntimeError, e.what());
   }
   return false;
 }
@@ -338,6 +340,68 @@ PyObject* trades(PyObject* object, PyObject* args) {
   });
 }
 
+// A Python function from bytes to bytes.
+struct Template {
+  PyObject* function = nullptr;
+
+  std::string operator()(std::string_view key) const {
+    Held argument(bytes_of(key));
+    Held result(argument ? PyObject_CallOneArg(function, argument.get()) : nullptr);
+    Buffer buffer;
+    if (!result || !buffer.open(result.get())) throw std::runtime_error("no template");
+    return std::string(buffer.bytes());
+  }
+};
+
+PyObject* ouch_orders(PyObject*, PyObject* args) {
+  PyObject* raw = nullptr;
+  const char* prefix = nullptr;
+  unsigned int limit = 0, count = 0;
+  Template record_of;
+  Buffer data;
+  if (!PyArg_ParseTuple(args, "OIsO", &raw, &limit, &prefix, &record_of.function) || !data.open(raw))
+    return nullptr;
+  std::string body;
+  size_t used = 0;
+  if (!guarded([&] {
+        for (; count < limit; ++count) {
+          size_t size = ouch::read_order(data.bytes().substr(used), prefix, record_of, body);
+          if (!size) break;
+          used += size;
+        }
+      }))
+    return nullptr;
+  return Py_BuildValue("(nNI)", static_cast<Py_ssize_t>(used), bytes_of(body), count);
+}
+
+PyObject* ouch_reports(PyObject*, PyObject* args) {
+  PyObject* raw = nullptr;
+  const char *prefix = nullptr, *codes = nullptr;
+  unsigned int member_id = 0;
+  Template accepted_of;
+  Buffer batch;
+  Held list(PyList_New(0));
+  if (!list ||
+      !PyArg_ParseTuple(args, "OIsOy", &raw, &member_id, &prefix, &accepted_of.function, &codes) ||
+      !batch.open(raw))
+    return nullptr;
+  auto append = [&](PyObject* made) {
+    Held item(made);
+    if (!item || PyList_Append(list.get(), made) < 0) throw std::bad_alloc();
+  };
+  auto emit = [&](std::string_view packet) { append(bytes_of(packet)); };
+  auto defer = [&](size_t offset) { append(PyLong_FromSize_t(offset)); };
+  ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{
+      member_id, prefix, codes, accepted_of, emit, defer};
+  return guarded([&] { reporter.write(batch.bytes()); }) ? list.release() : nullptr;
+}
+
+PyMethodDef functions[] = {
+    {"ouch_orders", ouch_orders, METH_VARARGS, "Leading plain orders: bytes, records, count."},
+    {"ouch_reports", ouch_reports, METH_VARARGS, "Packets of a batch, or offsets of its events."},
+    {nullptr, nullptr, 0, nullptr},
+};
+
 PyMethodDef methods[] = {
     {"reason", reason, METH_VARARGS, "The sentence for a reject reason: number, text."},
     {"instrument", instrument, METH_VARARGS, "A name: instrument_id, symbol."},
@@ -363,7 +427,7 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT,
                           "_codec",
                           "The native codec of the order session.",
                           -1,
-                          nullptr,
+                          functions,
                           nullptr,
                           nullptr,
                           nullptr,

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from exchange.feeds.public_market import MarketImage
 from exchange.model.batch import EventBatch
+from exchange.model.nasdaq_limits import refusal
 from exchange.services.itch.decode import decode
 from exchange.services.itch.fec import Fec
-from exchange.services.itch.limits import refusal
 from exchange.services.itch.mold import HEADER, Arbiter, Packet, join_messages, split_messages
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.itch.recovery import Sources

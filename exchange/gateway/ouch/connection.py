@@ -1,0 +1,369 @@
+"""One OUCH connection.
+
+Orders go from `data_received` to the sequencer, and events from `on_batch` to the socket, without
+a task in between. Whatever has to wait is a step of the connection's one task, during which the
+socket is not read; so messages take effect in the order sent.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, cast
+
+from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
+from exchange.feeds import soupbintcp as soup
+from exchange.gateway.access.access_log import ORIGIN, Origin
+from exchange.gateway.access.permissions import Permission, require
+from exchange.gateway.access.principal import Principal, member_id_of
+from exchange.gateway.ouch.logins import Proof
+from exchange.gateway.ouch.messages import Port
+from exchange.gateway.ouch.reports import Reports
+from exchange.gateway.ouch.requests import Reduction, Requests
+from exchange.gateway.ouch.stream import Stream
+from exchange.gateway.session.logged_session import close_session, open_session
+from exchange.model.batch import EventBatch, Outcome
+
+if TYPE_CHECKING:
+    from exchange.engine.port import Engine, OrderView
+    from exchange.gateway.ouch.listener import OuchListener
+
+log = logging.getLogger("lockstep.gateway")
+
+PACKET_BYTES_MAX = 1024
+RUN = 256
+"""Most orders in a submission, and packets read before other connections get their turn."""
+
+IN_FLIGHT_MAX = 4096
+UNSENT_BYTES_MAX = 16 << 20
+LINGER_S = 1.0
+PASSING = frozenset({"RATE_EXCEEDED", "QUEUE_FULL", "EVENT_INDEX_BEHIND"})
+"""Overloads that are waited out. Others end the connection, since cancels would queue behind."""
+
+_HEARTBEAT = soup.packet(soup.CLIENT_HEARTBEAT)
+Step = Callable[[], Awaitable[None]]
+
+
+class Connection(asyncio.Protocol):
+    """From accept to the logged end of the session, when `task` is done."""
+
+    task: asyncio.Task[None]
+    _requests: Requests
+    _reports: Reports
+
+    def __init__(self, listener: OuchListener) -> None:
+        self.port: Port | None = None
+        self._listener, self._core = listener, listener.core
+        self._run_max = min(RUN, listener.config.limits.session_commands)
+        self._soup = soup.ServerSession(time.monotonic())
+        self._buffer = bytearray()
+        self._steps: asyncio.Queue[Step] = asyncio.Queue()
+        self._is_waiting = self._is_reading_orders = self._has_heard = False
+        self._in_flight = self._bytes_before_login = 0
+        self._answered, self._writable = asyncio.Event(), asyncio.Event()
+        self._proof: Proof | None = None
+        self._stream: Stream | None = None
+        self._opening: asyncio.Task[tuple[int, Outcome]] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Wait for the login."""
+        self._transport = cast("asyncio.Transport", transport)
+        address = (transport.get_extra_info("peername") or ("",))[0]
+        access_log = self._listener.credentials.access_log
+        self._origin = Origin(access_log, Principal(gateway="ouch"), address, "OUCH")
+        self._writable.set()
+        self._spawn(self._work)
+        self.task = self._listener.shutdown.finish(self._finish())
+        self._listener.add(self)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """End the session."""
+        self.end("connection lost")
+
+    def eof_received(self) -> bool:
+        """End the session; a client that only stopped sending still gets its answers."""
+        self.end("connection lost")
+        return self._transport.get_extra_info("ssl_object") is None
+
+    def pause_writing(self) -> None:
+        """Hold a replay."""
+        self._writable.clear()
+
+    def resume_writing(self) -> None:
+        """Continue a replay."""
+        self._writable.set()
+
+    def data_received(self, data: bytes) -> None:
+        """Submit what is complete."""
+        if not self._ended.done():
+            self._has_heard = True
+            self._buffer += data
+            try:
+                self._read()
+            except ExchangeError as error:
+                self._failed(error)
+
+    def on_batch(self, batch: EventBatch) -> None:
+        """Send the messages of a committed entry."""
+        stream = self._stream
+        if stream and stream.is_live and (packets := self._reports.packets(batch)):
+            stream.number += len(packets)
+            if self._transport.get_write_buffer_size() > UNSENT_BYTES_MAX:
+                self.end("the client reads too slowly")
+                self._transport.abort()
+            self._write(b"".join(packets))
+
+    def forget_names(self) -> None:
+        """Instruments or accounts have changed."""
+        if self._stream:
+            self._requests.template.cache_clear()
+            self._reports.template.cache_clear()
+
+    def tick(self, now: float) -> None:
+        """Heartbeats, timeouts, revocation and checkpoints."""
+        if self._ended.done():
+            return
+        try:
+            if self._proof and self._proof.principal() != self._origin.principal:
+                self.end("the rights of this key have changed; log in again")
+            if self._has_heard or (self._is_waiting and self._writable.is_set()):
+                self._has_heard = False
+                list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
+            self._write(self._soup.tick(now))
+        except ExchangeError as error:
+            self._failed(error)
+        if self._stream and self._stream.is_checkpoint_due:
+            self._spawn(self._checkpoint)
+
+    def end(self, reason: str) -> None:
+        """Take no more messages. The first reason counts."""
+        if not self._ended.done():
+            self._ended.set_result(reason)
+
+    def _read(self) -> None:
+        buffer = self._buffer
+        for _ in range(RUN):
+            if not buffer or self._is_waiting or self._ended.done():
+                return
+            if self._in_flight >= IN_FLIGHT_MAX:
+                self._wait(self._drain)
+                return
+            if self._is_reading_orders:
+                size, body, count = self._requests.orders(buffer, self._run_max)
+                if count:
+                    del buffer[:size]
+                    self._submit(body, count)
+                    continue
+            size = 2 + int.from_bytes(buffer[:2])
+            if size > PACKET_BYTES_MAX:
+                raise soup.SoupError(f"packet of {size} bytes; the limit is {PACKET_BYTES_MAX}")
+            if size > len(buffer):
+                return
+            packet = bytes(buffer[:size])
+            del buffer[:size]
+            self._take(packet)
+        if not self._is_waiting:
+            self._wait(partial(asyncio.sleep, 0))
+
+    def _take(self, packet: bytes) -> None:
+        if not self._soup.is_accepted:
+            self._bytes_before_login += len(packet)
+            if self._bytes_before_login > PACKET_BYTES_MAX:
+                raise soup.SoupError(f"no login in the first {PACKET_BYTES_MAX} bytes")
+        for item in self._soup.receive(packet, time.monotonic()):
+            if isinstance(item, soup.Login):
+                self._wait(partial(self._log_in, item))
+            elif isinstance(request := self._requests.translate(item, time.time_ns()), bytes):
+                self._submit(request, 1)
+            else:
+                self._wait(partial(self._reduce, request))
+        if self._soup.is_closed:
+            self.end("logged out")
+
+    def _submit(self, body: bytes, count: int) -> None:
+        try:
+            self._admit(body, count)
+        except (Overloaded, NotServing):
+            self._wait(partial(self._submit_later, body, count))
+
+    def _admit(self, body: bytes, count: int) -> None:
+        def lost(error: ExchangeError) -> None:
+            self._count_answered(count)
+            self._failed(error)
+
+        ORIGIN.set(self._origin)
+        owner, inline = self._reports.port.member_id, self._listener.commits_inline
+        done = partial(self._count_answered, count)
+        self._core.submit_to(body, count, done, lost, owner=owner, inline=inline)
+        self._in_flight += count
+
+    def _count_answered(self, count: int, _: Outcome | None = None) -> None:
+        self._in_flight -= count
+        self._answered.set()
+
+    def _failed(self, error: ExchangeError) -> None:
+        self.end(str(error))
+
+    def _write(self, data: bytes) -> None:
+        if data and not self._transport.is_closing():
+            self._transport.write(data)
+
+    def _wait(self, step: Step) -> None:
+        self._is_waiting = True
+        if not self._transport.is_closing():
+            self._transport.pause_reading()
+        self._steps.put_nowait(step)
+
+    def _spawn(self, step: Step) -> None:
+        async def run() -> None:
+            try:
+                await step()
+            except ExchangeError as error:
+                self._failed(error)
+            except Exception:  # outermost: it ends this connection only
+                log.exception("an OUCH connection failed")
+                self.end("internal error")
+
+        task = asyncio.create_task(run(), name="ouch")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _work(self) -> None:
+        while True:
+            await (await self._steps.get())()
+            self._is_waiting = False
+            self._read()
+            if self._steps.empty() and not self._transport.is_closing():
+                self._transport.resume_reading()
+
+    async def _drain(self) -> None:
+        while self._in_flight:
+            self._answered.clear()
+            await self._answered.wait()
+
+    async def _submit_later(self, body: bytes, count: int) -> None:
+        while True:
+            await self._core.until_leased()
+            try:
+                return self._admit(body, count)
+            except Overloaded as error:
+                if error.reason not in PASSING:
+                    raise
+                await asyncio.sleep(error.retry_after_ms / 1000)
+
+    async def _reduce(self, wanted: Reduction) -> None:
+        await self._drain()
+        member_id, name = self._reports.port.member_id, self._requests.present_id(wanted.token)
+        view = await self._core.query(lambda engine: engine.order_by_cl_ord_id(member_id, name))
+        if view and view.order.leaves_qty and wanted.shares < view.order.order_qty:
+            await self._submit_later(self._requests.reduce(wanted, view.order.order_qty), 1)
+            await self._drain()
+
+    async def _log_in(self, login: soup.Login) -> None:
+        code = soup.SESSION_NOT_AVAILABLE
+        try:
+            await self._core.until_leased()
+            self._core.refuse_commands()  # first: a follower may not know the key yet
+            code = soup.NOT_AUTHORIZED
+            port = self._authenticate(login)
+            code = soup.SESSION_NOT_AVAILABLE
+            await self._listener.take_port(self, port)
+            await self._replay(await self._open(port, login), login.sequence)
+        except ExchangeError as error:
+            if not self._soup.is_accepted:
+                self._origin.record("refusal", f"username {login.username!r}: {error}")
+                self._write(self._soup.reject(code))
+            raise
+        self._is_reading_orders = True
+
+    def _authenticate(self, login: soup.Login) -> Port:
+        listener, tls = self._listener, self._transport.get_extra_info("ssl_object")
+        certificate = tls.getpeercert(binary_form=True) if tls else None
+        proof = Proof(
+            listener.credentials, login, self._origin.address, certificate, is_open=listener.is_open
+        )
+        principal = proof.principal()
+        self._proof, self._origin = proof, self._origin._replace(principal=principal)
+        require(principal, Permission.ORDER_SESSION)
+        member_id = member_id_of(principal, self._core.directory)
+        return Port(member_id, f"ouch:{login.username.lower()}:")
+
+    async def _open(self, port: Port, login: soup.Login) -> Stream:
+        core, native = self._core, self._listener.is_native
+        cancels = self._listener.config.ouch.cancel_on_disconnect
+        ORIGIN.set(self._origin)
+        self._spawn(partial(self._end_with, core.leadership_lost))
+        self._opening = asyncio.create_task(
+            open_session(core, port.member_id, cancel_on_disconnect=cancels)
+        )
+        session_id, _ = await asyncio.shield(self._opening)
+        self._spawn(partial(self._end_with, partial(core.session_closed, session_id)))
+        self._reports = reports = Reports(port, core.directory, native=native)
+        self._requests = Requests(port, session_id, core.directory, reports.renamed, native=native)
+        after = 0
+        while views := await core.query(partial(_open_orders, port.member_id, after)):
+            after = views[-1].order.order_id
+            for view in views:
+                if port.owns(port.member_id, view.order.cl_ord_id):
+                    reports.note(view.order)
+        self._stream = Stream(core, reports, login)
+        if self._stream.is_new:
+            await self._stream.save()
+        return self._stream
+
+    async def _end_with(self, cause: Callable[[], Awaitable[NotServing]]) -> None:
+        raise await cause()
+
+    async def _replay(self, stream: Stream, wanted: int) -> None:
+        def accept(number: int) -> None:
+            if not self._soup.is_accepted:
+                self._write(self._soup.accept(stream.session.name, number, time.monotonic()))
+                self._origin.record("login", f"session {stream.session.name} from {number}")
+
+        async for packets in stream.replay():
+            if 0 < wanted < stream.number:
+                due = packets[wanted - stream.number :]
+                accept(stream.number - len(due))
+                self._write(b"".join(due))
+                await self._writable.wait()
+        if wanted > stream.number:
+            message = f"sequence number {wanted} is beyond the next one, {stream.number}"
+            raise ClientFault("SEQ_NOT_AVAILABLE", message)
+        accept(stream.number)
+        stream.is_live = True
+
+    async def _checkpoint(self) -> None:
+        with suppress(ExchangeError):  # the next login counts from an earlier one
+            if self._stream:
+                await self._stream.save()
+
+    async def _finish(self) -> None:
+        reason = await self._ended
+        for task in self._tasks:
+            task.cancel()
+        asyncio.get_running_loop().call_later(LINGER_S, self._transport.abort)
+        try:
+            await self._drain()
+            if self._opening:
+                with suppress(ExchangeError):  # it never opened, and the login said why
+                    session_id, _ = await self._opening
+                    await close_session(
+                        self._core, self._listener.shutdown, session_id, "OUCH connection ended"
+                    )
+            if self._soup.is_accepted:
+                self._origin.record("logout", reason)
+            self._write(soup.packet(soup.DEBUG, reason.encode("ascii", "replace")))
+            self._transport.close()
+            await self._checkpoint()
+        finally:
+            self._listener.remove(self)
+
+
+def _open_orders(member_id: int, after_order_id: int, engine: Engine) -> list[OrderView]:
+    return engine.orders(member_id, 0, after_order_id, RUN, live=True)

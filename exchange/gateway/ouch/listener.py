@@ -1,0 +1,132 @@
+"""The OUCH port of a node: its connections, their limits and their share of the events."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from functools import partial
+
+from exchange.config.address import is_loopback, join_address, parse_address
+from exchange.config.node_config import NodeConfig
+from exchange.errors import OperatorFault, Overloaded
+from exchange.gateway.access.credentials import Credentials
+from exchange.gateway.access.tls_context import renewing_context
+from exchange.gateway.ouch.connection import Connection
+from exchange.gateway.ouch.messages import Port
+from exchange.gateway.ports import Core
+from exchange.gateway.shutdown import Shutdown
+from exchange.model.batch import EventBatch
+from exchange.model.event import AccountChanged, InstrumentChanged
+from exchange.model.event_scan import kinds_of
+
+AUTO_OFFSET = 200
+PORT_MAX = 65_535
+MEMBER_SESSIONS_MAX = 32
+TICK_S = 0.25
+HANDSHAKE_S = 5.0
+_NAMES = kinds_of(InstrumentChanged, AccountChanged)
+
+
+class OuchListener:
+    """Listens on every data node; only the primary accepts logins. Event loop thread only."""
+
+    def __init__(
+        self,
+        core: Core,
+        config: NodeConfig,
+        credentials: Credentials,
+        shutdown: Shutdown,
+        *,
+        native: bool,
+    ) -> None:
+        self.core, self.config, self.credentials = core, config, credentials
+        self.shutdown, self.is_native = shutdown, native
+        self.commits_inline = config.ouch.inline_commit and config.cluster is None
+        self.endpoint = ""
+        self.is_open = False
+        self._server: asyncio.Server | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._connections: set[Connection] = set()
+        self._anonymous: dict[Connection, None] = {}
+        self._sessions: dict[int, dict[Port, Connection]] = {}
+
+    async def start(self, api_port: int) -> None:
+        """Listen. Raises OperatorFault."""
+        listen, tls = self.config.ouch.listen, renewing_context(self.config.tls)
+        if listen == "auto":
+            host, ports = "127.0.0.1", [min(api_port + AUTO_OFFSET, PORT_MAX), 0]
+        else:
+            host, port = parse_address("ouch.listen", listen)
+            ports = [port]
+        self.is_open = is_loopback(host) and self.credentials.authenticator.mode == "open"
+        while self._server is None:
+            try:
+                self._server = await asyncio.get_running_loop().create_server(
+                    partial(Connection, self),
+                    host,
+                    ports.pop(0),
+                    ssl=tls,
+                    ssl_handshake_timeout=HANDSHAKE_S if tls else None,
+                )
+            except OSError as error:
+                if not ports:
+                    message = f"cannot listen on ouch.listen = {listen!r}: {error.strerror}"
+                    raise OperatorFault(f"{message}; choose another address") from error
+        self.endpoint = join_address(host, self._server.sockets[0].getsockname()[1])
+        self.core.on_batch = self._on_batch
+
+    def stop(self) -> None:
+        """End all connections; `shutdown` waits until their sessions are closed."""
+        if self._server:
+            self._server.close()
+        for connection in self._connections:
+            connection.end("the node is stopping")
+
+    def add(self, connection: Connection) -> None:
+        """Take a new connection, in place of the oldest one without a login if need be."""
+        self._connections.add(connection)
+        self._anonymous[connection] = None
+        if self.shutdown.begun:
+            connection.end("the node is stopping")
+        if len(self._anonymous) > self.config.ouch.connections:
+            oldest = next(iter(self._anonymous))
+            del self._anonymous[oldest]
+            oldest.end("too many connections are waiting to log in (ouch.connections)")
+        if self._timer is None:
+            self._tick()
+
+    async def take_port(self, connection: Connection, port: Port) -> None:
+        """Make a connection the only one of its login. Raises Overloaded."""
+        sessions = self._sessions.setdefault(port.member_id, {})
+        while former := sessions.get(port):
+            former.end("another connection has logged in with this username")
+            await asyncio.wait([former.task])
+        limit = self.config.ouch.connections
+        if len(sessions) >= MEMBER_SESSIONS_MAX or sum(map(len, self._sessions.values())) >= limit:
+            message = f"the limit is {MEMBER_SESSIONS_MAX} sessions a member and {limit} in all"
+            raise Overloaded("TOO_MANY_CALLS", message)
+        self._anonymous.pop(connection, None)
+        sessions[port], connection.port = connection, port
+
+    def remove(self, connection: Connection) -> None:
+        """Forget a connection that has ended."""
+        self._connections.remove(connection)
+        self._anonymous.pop(connection, None)
+        if port := connection.port:
+            del self._sessions[port.member_id][port]
+
+    def _on_batch(self, batch: EventBatch) -> None:
+        overview = batch.overview
+        if overview.kinds & _NAMES.mask:
+            for connection in self._connections:
+                connection.forget_names()
+        for member_id in overview.concerned.members:
+            if sessions := self._sessions.get(member_id):
+                for connection in sessions.values():
+                    connection.on_batch(batch)
+
+    def _tick(self) -> None:
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(TICK_S, self._tick) if self._connections else None
+        for connection in self._connections:
+            connection.tick(time.monotonic())

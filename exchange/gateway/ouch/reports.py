@@ -1,0 +1,194 @@
+"""Events as sequenced OUCH packets.
+
+Which packets a batch gives depends on that batch alone. Sequence numbers are counted from them on
+every node, so a change here must keep the number of packets for each event.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+
+from exchange.feeds.directory import Directory
+from exchange.feeds.soupbintcp import SEQUENCED
+from exchange.gateway.ouch import messages as m
+from exchange.gateway.ouch.requests import TEMPLATES
+from exchange.model import event as e
+from exchange.model.batch import EventBatch
+from exchange.model.codec import event_at, event_spans
+from exchange.model.enums import CancelReason, OrdType, TimeInForce
+from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES
+from exchange.model.order_record import ORDER_STATE
+from exchange.model.reject import RejectReason as R
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.units import NS_PER_S
+
+_IGNORED = frozenset({R.DUPLICATE_CL_ORD_ID, R.UNKNOWN_ORDER, R.TOO_LATE})
+"""OUCH does not answer a used token, or a request about an order that is gone."""
+
+_REPRICED = frozenset(one for one in CancelReason if one.name.endswith("PRICED"))
+_REDUCTION = re.compile(r"[CM][0-9a-f]{8}")
+_Execution = e.Trade | TradeBusted | TradeCorrected
+_Change = e.Accepted | e.Rejected | e.Canceled | e.Expired | e.Replaced | e.Restated
+Report = tuple[bytes, bytes, *tuple[bytes | int, ...]]
+
+
+class Reports:
+    """Writes the packets of one login.
+
+    Attributes:
+        renamed: the present ids of reduced orders that are open, by token.
+        template: the Accepted packet of an order; clear it when reference data changes.
+    """
+
+    def __init__(self, port: m.Port, directory: Directory, *, native: bool) -> None:
+        self.port, self._directory = port, directory
+        self.renamed: dict[bytes, str] = {}
+        self.template = lru_cache(TEMPLATES)(self._template)
+        self._native = None
+        if native:
+            from exchange.gateway.native._codec import ouch_reports  # noqa: PLC0415 - optional
+
+            self._native = ouch_reports
+
+    def packets(self, batch: EventBatch) -> list[bytes]:
+        """The login's packets of a batch, in order."""
+        raw, port = batch.raw, self.port
+        found: list[bytes | int]
+        if self._native:
+            found = self._native(raw, port.member_id, port.prefix, self.template, _CANCEL_CODES)
+        else:
+            prefix = port.prefix.encode()
+            found = [start for _, start, end in event_spans(raw) if prefix in raw[start:end]]
+        packets = []
+        for item in found:
+            if isinstance(item, bytes):
+                packets.append(item)
+            else:
+                ts_ns = batch.head.ts_ns
+                packets += [_pack(ts_ns, *report) for report in self._reports(raw, item, ts_ns)]
+        return packets
+
+    def note(self, order: e.OrderState) -> bytes:
+        """Keep `renamed` current for an order of this login; returns its token."""
+        token, suffix = self.port.split(order.cl_ord_id)
+        if suffix and order.leaves_qty:
+            self.renamed[token] = order.cl_ord_id
+        elif suffix:
+            self.renamed.pop(token, None)
+        return token
+
+    def _reports(self, raw: bytes, offset: int, ts_ns: int) -> Iterator[Report]:
+        event, port = event_at(raw, offset), self.port
+        if isinstance(event, _Execution):
+            for order in (event.buy, event.sell):
+                if port.owns(order.member_id, order.cl_ord_id):
+                    yield _execution(event, order, self.note(order))
+        elif isinstance(event, e.CancelRejected):
+            token, suffix = port.split(event.cl_ord_id)
+            is_reported = event.is_replace and not suffix and event.reason not in _IGNORED
+            if is_reported and port.owns(event.member_id, event.cl_ord_id):
+                yield b"J", token, m.REJECT_CODES.get(event.reason, b"O")
+        elif isinstance(event, _Change) and port.owns(event.order.member_id, event.order.cl_ord_id):
+            yield from self._change(event, ts_ns, _min_qty(raw, offset))
+
+    def _change(self, event: _Change, ts_ns: int, min_qty: int) -> Iterator[Report]:
+        order = event.order
+        token = self.note(order)
+        match event:
+            case e.Accepted():
+                yield b"A", token, *self._order(order, ts_ns, min_qty), b" "
+            case e.Rejected(reason) if reason not in _IGNORED:
+                yield b"J", token, m.REJECT_CODES.get(reason, b"O")
+            case e.Canceled(reason, qty) | e.Expired(reason, qty):
+                yield b"C", token, _shares(qty), m.CANCEL_CODES.get(reason, b"Z")
+            case e.Restated(reason):
+                if reason not in _REPRICED:
+                    yield b"M", token, _side(order), _shares(order.leaves_qty)
+                if reason in _REPRICED or reason == CancelReason.CORPORATE_ACTION:
+                    display = _code(m.DISPLAYS, order.flags, b"Y")
+                    yield b"T", token, _price(order.price), display, order.order_id
+            case e.Replaced():
+                yield self._replaced(event, ts_ns, min_qty)
+
+    def _replaced(self, event: e.Replaced, ts_ns: int, min_qty: int) -> Report:
+        order = event.order
+        token, suffix = self.port.split(order.cl_ord_id)
+        if not _REDUCTION.fullmatch(suffix):
+            previous = self.port.split(event.orig_cl_ord_id)[0]
+            self.renamed.pop(previous, None)
+            return b"U", token, *self._order(order, ts_ns, min_qty), previous, b" "
+        if suffix[0] == "M":
+            return b"M", token, _side(order), _shares(order.leaves_qty)
+        return b"C", token, _shares(int(suffix[1:], 16) - order.order_qty), b"U"
+
+    def _order(self, order: e.OrderState, ts_ns: int, min_qty: int) -> tuple[bytes | int, ...]:
+        account = self._directory.account(order.account_id)
+        firm = account.name if account and len(account.name) <= m.FIRM_BYTES else ""
+        seconds = m.IMMEDIATE if order.time_in_force == TimeInForce.IOC else m.MARKET_HOURS
+        if order.expire_ts_ns:
+            seconds = min(max(-((ts_ns - order.expire_ts_ns) // NS_PER_S), 1), m.MARKET_HOURS)
+        return (
+            _side(order),
+            _shares(order.leaves_qty),
+            self._directory.symbol(order.instrument_id).encode().ljust(SYMBOL_BYTES),
+            m.MARKET_PRICE if order.ord_type == OrdType.MARKET else _price(order.price),
+            seconds,
+            firm.encode().ljust(m.FIRM_BYTES),
+            _code(m.DISPLAYS, order.flags, b"Y"),
+            order.order_id,
+            _code(m.CAPACITIES, order.flags, b"O"),
+            b"N",
+            _shares(min_qty),
+            next((code for code, tif in m.CROSSES.items() if tif == order.time_in_force), b"N"),
+            b"L",
+        )
+
+    def _template(self, state: bytes) -> bytes:
+        order = ORDER_STATE.decode(state, 0, len(state))
+        return _pack(0, b"A", b"", *self._order(order, 0, 0), b" ")
+
+
+_CANCEL_CODES = b"".join(m.CANCEL_CODES.get(reason, b"Z") for reason in range(256))
+
+
+def _execution(event: _Execution, order: e.OrderState, token: bytes) -> Report:
+    if isinstance(event, TradeBusted):
+        return b"B", token, event.trade_id, b"S"
+    terms = _shares(event.qty), _price(event.price)
+    if isinstance(event, TradeCorrected):
+        return b"F", token, *terms, b" ", event.trade_id, b"N"
+    liquidity = b"R" if event.aggressor == order.side else b"A" if event.aggressor else b"O"
+    return b"E", token, *terms, liquidity, event.trade_id
+
+
+def _min_qty(raw: bytes, offset: int) -> int:
+    """An order's terms are in the event after its acknowledgement."""
+    offset += int.from_bytes(raw[offset : offset + 2], "little")
+    has_terms = offset < len(raw) and raw[offset + 2] == e.EventKind.TERMS_CHANGED
+    following = event_at(raw, offset) if has_terms else None
+    return following.terms.min_qty if isinstance(following, e.TermsChanged) else 0
+
+
+def _pack(ts_ns: int, kind: bytes, *fields: bytes | int) -> bytes:
+    layout = m.REPORTS[kind]
+    return layout.pack(layout.size - 2, SEQUENCED, kind, ts_ns % m.DAY_NS, *fields)
+
+
+def _side(order: e.OrderState) -> bytes:
+    sides, flags = m.SIDES.items(), order.flags
+    return next(code for code, (side, mark) in sides if side == order.side and flags & mark == mark)
+
+
+def _code(table: Mapping[bytes, int], flags: int, default: bytes) -> bytes:
+    return next((code for code, flag in table.items() if flags & flag), default)
+
+
+def _shares(qty: int) -> int:
+    """A value that does not fit is reported as 0, never rounded."""
+    return qty if 0 <= qty <= FIELD_MAX else 0
+
+
+def _price(units: int) -> int:
+    return 0 if units % PRICE_UNIT else _shares(units // PRICE_UNIT)

@@ -1,0 +1,133 @@
+"""Inbound OUCH messages as command records, without I/O.
+
+A value that the exchange does not support becomes one that the engine rejects. Every reply thus
+comes from the log, and any node can replay it.
+"""
+
+from __future__ import annotations
+
+import itertools
+from functools import lru_cache
+from typing import NamedTuple
+
+from exchange.feeds.directory import Directory
+from exchange.feeds.soupbintcp import SoupError
+from exchange.gateway.ouch import messages as m
+from exchange.model.codec import encode_command
+from exchange.model.command import CancelOrder, NewOrder, NewOrderWithTerms, ReplaceOrder
+from exchange.model.enums import OrdType, TimeInForce
+from exchange.model.nasdaq_limits import PRICE_UNIT, price_refusal
+from exchange.model.terms import OrderTerms
+from exchange.model.units import NS_PER_S
+
+UNKNOWN_FLAG = 0x8000
+TEMPLATES = 4096
+
+
+class Reduction(NamedTuple):
+    """A partial cancel or a modify, which needs the order's present state."""
+
+    token: bytes
+    shares: int
+    reply: str
+
+
+class Requests:
+    """Translates for one session.
+
+    Args:
+        renamed: the present ids of reduced orders, by token.
+
+    Attributes:
+        template: the record of an Enter Order; clear it when reference data changes.
+    """
+
+    def __init__(
+        self,
+        port: m.Port,
+        session_id: int,
+        directory: Directory,
+        renamed: dict[bytes, str],
+        *,
+        native: bool,
+    ) -> None:
+        self._port, self._session_id, self._directory = port, session_id, directory
+        self._renamed = renamed
+        self._cancels = itertools.count(1)
+        self.template = lru_cache(TEMPLATES)(self._template)
+        self._native = None
+        if native:
+            from exchange.gateway.native._codec import ouch_orders  # noqa: PLC0415 - optional
+
+            self._native = ouch_orders
+
+    def orders(self, data: bytearray, limit: int) -> tuple[int, bytes, int]:
+        """Natively frame the plain limit orders that `data` starts with: bytes, records, count."""
+        if self._native is None:
+            return 0, b"", 0
+        return self._native(data, limit, self._port.prefix, self.template)
+
+    def translate(self, message: bytes, now_ns: int) -> bytes | Reduction:
+        """Any one message. Raises SoupError if it is malformed."""
+        kind, port, session_id = message[:1], self._port, self._session_id
+        if kind not in m.SIZES:
+            raise SoupError(f"unknown OUCH 4.2 message type {kind!r}; expected O, U, X or M")
+        if len(message) not in m.SIZES[kind]:
+            raise SoupError(f"message {kind!r} has {len(message)} bytes, not {m.SIZES[kind][0]}")
+        if kind == b"O":
+            return encode_command(self._enter(message, now_ns), session_id)
+        target = self.present_id(message[1 : 1 + m.TOKEN_BYTES])
+        if kind == b"U":
+            _, token, shares, price = m.REPLACE.unpack(message)
+            units = -1 if price in {0, m.MARKET_PRICE} else price * PRICE_UNIT  # 0 would keep it
+            change = ReplaceOrder(port.member_id, 0, shares or -1, units, port.id_of(token), target)
+            return encode_command(change, session_id)
+        token, shares = (m.CANCEL if kind == b"X" else m.MODIFY).unpack(message)
+        if shares:
+            return Reduction(token, shares, "C" if kind == b"X" else "M")
+        request_id = f"ouch-{session_id}-{next(self._cancels)}"
+        return encode_command(CancelOrder(port.member_id, 0, request_id, target), session_id)
+
+    def present_id(self, token: bytes) -> str:
+        """The client order id under which the engine knows a token."""
+        return self._renamed.get(token) or self._port.id_of(token)
+
+    def reduce(self, wanted: Reduction, order_qty: int) -> bytes:
+        """The record that reduces an order from its present quantity."""
+        port, target = self._port, self.present_id(wanted.token)
+        new_id = port.reduced_id(wanted.token, wanted.reply, order_qty)
+        change = ReplaceOrder(port.member_id, 0, wanted.shares, 0, new_id, target)
+        return encode_command(change, self._session_id)
+
+    def _template(self, message: bytes) -> bytes:
+        return encode_command(self._enter(message, 0), self._session_id)
+
+    def _enter(self, message: bytes, now_ns: int) -> NewOrder | NewOrderWithTerms:
+        fields = m.ENTER.unpack_from(message)
+        token, side, shares, stock, price, seconds, firm, display, capacity, min_qty, cross = fields
+        member_id, is_market = self._port.member_id, price == m.MARKET_PRICE
+        listed = self._directory.instrument_by_symbol(stock.decode("latin-1").strip(" \0"))
+        account = self._directory.account_by_name(member_id, firm.decode("latin-1").strip(" \0"))
+        direction, mark = m.SIDES.get(side, (0, 0))
+        tif = _time_in_force(seconds) if cross in b"N " else m.CROSSES.get(cross, 0)
+        order = NewOrder(
+            member_id=member_id,
+            account_id=account.account_id if account else 0,
+            instrument_id=listed.instrument_id if listed and not price_refusal(listed) else 0,
+            side=direction,
+            ord_type=OrdType.MARKET if is_market else OrdType.LIMIT,
+            time_in_force=tif,
+            stp=0,
+            flags=mark + m.DISPLAYS.get(display, UNKNOWN_FLAG) + m.CAPACITIES.get(capacity, 0),
+            order_qty=shares,
+            price=0 if is_market else price * PRICE_UNIT,
+            expire_ts_ns=now_ns + seconds * NS_PER_S if tif == TimeInForce.GTD else 0,
+            cl_ord_id=self._port.id_of(token),
+        )
+        return NewOrderWithTerms(order, OrderTerms(min_qty=min_qty)) if min_qty else order
+
+
+def _time_in_force(seconds: int) -> TimeInForce:
+    if seconds == m.IMMEDIATE:
+        return TimeInForce.IOC
+    return TimeInForce.GTD if seconds < m.MARKET_HOURS else TimeInForce.DAY

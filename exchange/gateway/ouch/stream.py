@@ -1,0 +1,99 @@
+"""A login's sequenced messages, numbered the same on every node.
+
+They are not stored but made again from the event history. A replicated record has the session's
+name and checkpoints, so that a login counts from the nearest one.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import AsyncGenerator, Iterator
+
+import msgspec
+
+from exchange.errors import ClientFault
+from exchange.feeds.soupbintcp import Login
+from exchange.gateway.ouch.reports import Reports
+from exchange.gateway.ports import Core
+from exchange.gateway.translate.admin_outcome import raise_if_refused
+from exchange.model.codec import encode_command
+from exchange.model.record_store import ANY_VERSION, PutRecord
+
+NAMESPACE = "ouch.session"
+CHECKPOINT_MESSAGES = 10_000
+CHECKPOINT_EVENTS = 100_000
+CHECKPOINTS_MAX = 64
+PAGE = 256
+
+
+class Session(msgspec.Struct):
+    """`checkpoints`: a message number, and the event from which that message is the first."""
+
+    name: str
+    trading_day: int
+    checkpoints: list[tuple[int, int]]
+
+
+class Stream:
+    """A position in a session. Raises ClientFault if the login names one that is gone.
+
+    Attributes:
+        number: of the next message.
+        is_live: it has caught up, and its owner counts new messages into `number`.
+    """
+
+    def __init__(self, core: Core, reports: Reports, login: Login) -> None:
+        self._core, self._reports = core, reports
+        self._key = f"{reports.port.member_id}/{reports.port.prefix}"
+        self.is_live = False
+        day, now = core.feeds.statistics.trading_day, core.last_seq + 1
+        found = core.directory.records.decoded(NAMESPACE, self._key, Session) or Session("", 0, [])
+        kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= core.first_seq]
+        resumes = bool(login.session) or login.sequence > 1
+        if resumes and not (kept and login.session.upper() in {"", found.name}):
+            raise ClientFault(
+                "NOT_FOUND", "no such session; log in with a blank session and sequence number 1"
+            )
+        self.is_new = not resumes and (not kept or found.trading_day != day)
+        if self.is_new:  # it starts with what happened since the last connection
+            found = Session(secrets.token_hex(5).upper(), day, [(1, kept[-1][1] if kept else now)])
+        self.session = found
+        before = [one for one in found.checkpoints if not 0 < login.sequence < one[0]]
+        self.number, self._seq = max(before, default=found.checkpoints[0])
+
+    async def replay(self) -> AsyncGenerator[list[bytes], None]:
+        """Pages of packets that end just below `number`, up to the present. Raises HistoryGone."""
+        core, member_id = self._core, self._reports.port.member_id
+        while starts := core.feeds.history.member_batches(member_id, self._seq, PAGE):
+            async for page in core.feeds.turns.pages(self._read(starts)):
+                yield [packet for packets in page for packet in packets]
+
+    def _read(self, starts: list[int]) -> Iterator[list[bytes]]:
+        for seq in starts:
+            batch = self._core.feeds.history.batch_at(seq)
+            packets = self._reports.packets(batch)
+            self.number, self._seq = self.number + len(packets), batch.head.last_seq + 1
+            yield packets
+
+    @property
+    def is_checkpoint_due(self) -> bool:
+        """Whether a login would have far to count."""
+        number, seq = self.session.checkpoints[-1]
+        return self.is_live and (
+            self.number - number >= CHECKPOINT_MESSAGES
+            or self._core.last_seq - seq >= CHECKPOINT_EVENTS
+        )
+
+    async def save(self) -> None:
+        """Store the session with the present position. Raises as `Core.submit`."""
+        points = self.session.checkpoints
+        position = self.number, self._core.last_seq + 1 if self.is_live else self._seq
+        if position > points[-1]:
+            if position[0] == points[-1][0]:
+                points.pop()
+            points.append(position)
+        if len(points) > CHECKPOINTS_MAX:
+            del points[1 : CHECKPOINTS_MAX // 2 : 2]
+        value = msgspec.json.encode(self.session)
+        command = PutRecord(ANY_VERSION, NAMESPACE, self._key, value, secrets.token_hex(12), "ouch")
+        raise_if_refused(await self._core.submit(encode_command(command), 1))

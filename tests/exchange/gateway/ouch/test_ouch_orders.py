@@ -1,0 +1,147 @@
+"""Orders, replay and bad input on a real socket."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+
+import pytest
+
+from exchange.client import instrument
+from exchange.config.node_config import CpuConfig, LimitsConfig
+from exchange.feeds import soupbintcp
+from exchange.gateway.ouch import connection, stream
+from tests.ouch_rig import cancel, decode, enter, frame, login, modify, replace
+from tests.service_rig import eventually
+
+LOGOUT = frame(b"", b"O")
+
+
+@pytest.mark.parametrize("codec", ["auto", "python"])
+async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec):
+    v = await start(node={"codec": codec}, cancel_on_disconnect=False)
+    alice, bob = await v.ouch("alice"), await v.ouch("bob")
+    accepted = await alice.ask(enter("a 1", "B", 100))
+    assert accepted == ("A", "a 1", "B", 100, "ABC", 100_0000, 99_998, "", "Y", 1, *"PN", 0, *"NL")
+    assert (await bob.ask(enter("a 1", "T", 30, 0x7FFF_FFFF, tif=0, min_qty=5))).min_qty == 5
+    assert await bob.next() == ("E", "a 1", 30, 100_0000, "R", 1)
+    assert await alice.next() == ("E", "a 1", 30, 100_0000, "A", 1)
+    changed = await alice.ask(replace("a 1", "a2", 90, 99_5000))
+    assert (changed.token, changed.previous, changed.shares) == ("a2", "a 1", 60)
+    assert await alice.ask(replace("a2", "a3", 90, 0)) == ("J", "a3", "X")
+    alice.send(cancel("a2", 95), cancel("a2", 80), cancel("a2", 80), modify("a2", "B", 70))
+    assert await alice.take(2) == [("C", "a2", 10, "U"), ("M", "a2", "B", 40)]
+    await v.admin.correct_trade(1, "error", qty=20)
+    await v.admin.bust_trade(1, "error")
+    assert await alice.take(2) == [("F", "a2", 20, 100_0000, "", 1, "N"), ("B", "a2", 1, "S")]
+
+    await v.restart_node()
+    assert await alice.farewell() == "the node is stopping"
+    await v.client("bob").submit_order("ABC", "sell", 5, "99.50")
+    again = await v.ouch("alice", session=alice.session, sequence=3)
+    assert (await again.take(7))[-1] == ("E", "a2", 5, 99_5000, "A", 2)
+    assert (again.sequence, again.received[:6]) == (3, alice.received[2:])
+    latest = await v.ouch("alice", sequence=0)
+    assert "another connection" in await again.farewell()
+    assert latest.sequence == 10
+    ignored = enter("a 1", "B", 100), enter("a2", "B", 1), cancel("none")
+    assert await latest.ask(*ignored, cancel("a2")) == ("C", "a2", 35, "U")
+
+
+async def test_rejections_timeouts_and_new_instruments(start):
+    v = await start()
+    alice = await v.ouch("alice")
+    wrong = {
+        "S": {"stock": "NEW"},
+        "X": {"price": 100_0001},
+        "Z": {"shares": 0},
+        "D": {"display": "?"},
+        "L": {"firm": "NONE"},
+        "R": {"cross": "?"},
+        "O": {"side": "?"},
+    }
+    for code, fields in wrong.items():
+        assert await alice.ask(enter(code, **fields)) == ("J", code, code)
+    for symbol, tick, kind in ("NEW", "0.01", "A"), ("FINE", "0.00001", "J"):
+        listed = instrument(symbol, "equity", currency="USD", mic="XLCK", tick_size=tick)
+        await v.admin.create_instrument(listed)
+        await v.admin.open_session(symbol)
+        assert (await alice.ask(enter(symbol, stock=symbol))).kind == kind
+    assert (await alice.ask(enter("brief", tif=1))).tif == 1
+    assert await alice.next() == ("C", "brief", 10, "T")
+
+
+async def test_a_lost_or_silent_connection_cancels_its_orders_only(start, monkeypatch):
+    v = await start()
+    await v.client("alice").submit_order("ABC", "buy", 7, "99")
+    alice = await v.ouch("alice")
+    await alice.ask(enter("a"))
+    alice.close()
+    again = await v.ouch("alice", sequence=2)
+    assert await again.next() == ("C", "a", 10, "Z")
+    await again.ask(enter("b"))
+    monkeypatch.setattr(soupbintcp, "SILENCE_S", 0.1)
+    await eventually(lambda: v.node.core.feeds.statistics.open_orders == 1)
+    assert [level.qty for level in (await v.admin.order_book("ABC")).bids] == [7]
+
+
+async def test_a_burst_is_throttled_in_order_and_replays_from_any_number(start, monkeypatch):
+    monkeypatch.setattr(stream, "CHECKPOINT_MESSAGES", 50)
+    monkeypatch.setattr(connection, "IN_FLIGHT_MAX", 300)
+    v = await start(node={"limits": LimitsConfig(member_rate=500), "cpu": CpuConfig("", None, 100)})
+    alice = await v.ouch("alice")
+    alice.send(*(enter(str(n), tif=0) for n in range(1000)))
+    assert [one.token for one in (await alice.take(2000))[::2]] == list(map(str, range(1000)))
+    for number in (1, 513, 1026, 2000):
+        again = await v.ouch("alice", sequence=number)
+        await again.take(2001 - number)
+        assert again.received == alice.received[number - 1 :]
+    assert (await v.ouch("alice", sequence=2002)).rejected == "S"
+    assert (await v.ouch("alice", session="OTHER")).rejected == "S"
+
+
+async def test_a_new_trading_day_starts_a_session_with_what_was_missed(start):
+    v = await start(cancel_on_disconnect=False)
+    alice = await v.ouch("alice")
+    alice.send(enter("a"), LOGOUT)
+    assert await alice.farewell() == "logged out"
+    assert decode(alice.received[0]).kind == "A"
+    await v.admin.close_session()
+    again = await v.ouch("alice")
+    assert again.session != alice.session
+    assert await again.next() == ("C", "a", 10, "T")
+
+
+async def test_malformed_frames_end_that_connection_only(start):
+    v = await start(connections=2)
+    bob = await v.ouch("bob")
+    for packet, reason in {
+        b"GET / HTTP/1.1": "the limit is 1024",
+        b"\0\0": "without a type",
+        frame(b""): "unknown OUCH",
+        frame(b"Oshort"): "has 6 bytes, not 49",
+        enter(""): "must be printable",
+        cancel("\n"): "must be printable",
+        login("alice"): "after login",
+    }.items():
+        alice = await v.ouch("alice")
+        alice.send(packet)
+        assert reason in await alice.farewell()
+    oldest, early, _ = [await v.ouch() for _ in range(3)]
+    assert "too many" in await oldest.farewell()
+    early.send(enter("a"))
+    assert "before login" in await early.farewell()
+    chance = random.Random(1)
+    for number in range(20):
+        data = bytearray(enter(f"f{number}", tif=0) + replace("f", "g", 1, 1) + cancel("f", 1))
+        for _ in range(3):
+            data[chance.randrange(len(data))] = chance.randrange(256)
+        bob.send(frame(b"", b"R"))
+        alice = await v.ouch("alice", sequence=0)
+        alice.send(data)
+        alice.writer.write_eof()
+        assert await alice.farewell() != "internal error"
+    for byte in enter("b"):
+        bob.send(bytes([byte]))
+        await asyncio.sleep(0)
+    assert (await bob.next()).kind == "A"
