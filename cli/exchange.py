@@ -13,6 +13,7 @@ TABLE = {
     "config": Lazy("cli.commands.local.init", "config", "Check node configs."),
     "serve": Lazy("cli.commands.local.serve", "serve_command", "Run one node as configured."),
     "service": Lazy("cli.commands.local.service", "service", "Run services: web, FIX and more."),
+    "bench": Lazy("cli.commands.local.bench", "bench_command", "Plot latency against load."),
     "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),
 }
 

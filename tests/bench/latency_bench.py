@@ -17,12 +17,12 @@ from typing import Any, NamedTuple
 
 import grpc
 
+from cli.bench.open_loop import open_loop
 from exchange.client import AsyncClient, Client
 from tests.bench.disk_bench import bare_flush
 from tests.bench.echo_bench import MESSAGE, echo_server
 from tests.bench.echo_server import STREAM
 from tests.bench.figures import Report
-from tests.bench.open_loop import open_loop
 from tests.bench.served_node import SYMBOL, TICK, OrderFlow, served_node
 
 WARM_UP = 50

@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaos.rig.process import NodeProcess
+from cli.bench.open_loop import open_loop
 from exchange.client import AsyncClient
 from exchange.config.node_config import NodeConfig
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE, Engine
 from exchange.node.data.open_data import open_data
 from tests.bench.figures import Report
-from tests.bench.open_loop import open_loop
 from tests.bench.served_node import OrderFlow
 from tests.bench.workload import PlainWorkload, Tape
 

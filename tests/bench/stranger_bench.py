@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaos.rig.process import NodeProcess
+from cli.bench.open_loop import NS_PER_S, open_loop
 from exchange.client import AsyncClient
 from exchange.client.errors import ClientError
 from tests.bench.figures import Report
-from tests.bench.open_loop import NS_PER_S, open_loop
 from tests.bench.served_node import OrderFlow, set_up
 from tests.bench.stranger_load import strangers
 

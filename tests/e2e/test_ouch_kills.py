@@ -126,7 +126,7 @@ async def test_no_message_is_lost_repeated_or_changed(tmp_path, replicated):
         last.stop()
         checker = Checker()
         checker.replay(entries(last.data_dir, 1, digest.log_index))
-    checker.check_digest(digest.log_index, digest.state_digest.hex(), digest.events_digest.hex())
+    checker.check_digest(digest.log_index, digest.state_digest, digest.events_digest)
     checker.compare_positions()
     assert checker.violations == []
     for name, trader in zip("ab", traders, strict=True):

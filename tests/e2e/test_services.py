@@ -28,7 +28,8 @@ def up(tmp_path_factory):
     (data / "services.toml").write_text('[web]\nlisten = "127.0.0.1:0"\n')
     done = exchange("up", "--detach", "--port", "0", "--data", str(data), timeout=200)
     try:
-        assert json.loads((data / "services.json").read_text())["http"] in done.stdout
+        for protocol in ("http", "ouch"):
+            assert json.loads((data / "services.json").read_text())[protocol] in done.stdout
         yield Up(data)
     finally:
         exchange("down", "--data", str(data))

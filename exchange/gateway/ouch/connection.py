@@ -253,9 +253,7 @@ class Connection(asyncio.Protocol):
             try:
                 return self._admit(body, count)
             except Overloaded as error:
-                if error.reason not in PASSING:
-                    raise
-                await asyncio.sleep(error.retry_after_ms / 1000)
+                await _wait_out(error)
 
     async def _reduce(self, wanted: Reduction) -> None:
         await self._drain()
@@ -299,10 +297,15 @@ class Connection(asyncio.Protocol):
         cancels = self._listener.config.ouch.cancel_on_disconnect
         ORIGIN.set(self._origin)
         self._spawn(partial(self._end_with, core.leadership_lost))
-        self._opening = asyncio.create_task(
-            open_session(core, port.member_id, cancel_on_disconnect=cancels)
-        )
-        session_id, _ = await asyncio.shield(self._opening)
+        session_id = 0
+        while not session_id:
+            self._opening = asyncio.create_task(
+                open_session(core, port.member_id, cancel_on_disconnect=cancels)
+            )
+            try:
+                session_id, _ = await asyncio.shield(self._opening)
+            except Overloaded as error:
+                await _wait_out(error)
         self._spawn(partial(self._end_with, partial(core.session_closed, session_id)))
         self._reports = reports = Reports(port, core.directory, native=native)
         self._requests = Requests(port, session_id, core.directory, reports.renamed, native=native)
@@ -363,6 +366,12 @@ class Connection(asyncio.Protocol):
             await self._checkpoint()
         finally:
             self._listener.remove(self)
+
+
+async def _wait_out(error: Overloaded) -> None:
+    if error.reason not in PASSING:
+        raise error
+    await asyncio.sleep(error.retry_after_ms / 1000)
 
 
 def _open_orders(member_id: int, after_order_id: int, engine: Engine) -> list[OrderView]:

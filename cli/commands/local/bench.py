@@ -1,0 +1,87 @@
+"""`exchange bench`: load a running exchange."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from cli.framework.confirm import confirm
+from cli.framework.params import CODE, NUMBER, Seconds, Whole
+from cli.framework.verb import App, global_options, member_option, with_app, yes_option
+
+if TYPE_CHECKING:
+    from exchange.client import AsyncClient
+
+RATE = Whole(1, 200_000)
+
+
+def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
+    return sorted({RATE.convert(part, param, ctx) for part in value.split(",")})
+
+
+@click.command("bench", params=list(global_options(with_env=True)))
+@click.argument("symbol", type=CODE)
+@member_option
+@click.option(
+    "--rates",
+    default="100,300,1000,3000,10000,30000",
+    show_default=True,
+    callback=_rates,
+    help="Orders a second, with commas.",
+)
+@click.option("--duration", type=Seconds(0.1, 600), default="3s", help="Of each rate. Default: 3s.")
+@click.option("--price", type=NUMBER, help="Of the orders. Default: the lowest in the static band.")
+@click.option(
+    "--plot",
+    "path",
+    type=click.Path(dir_okay=False, writable=True, path_type=Path),
+    default="bench.svg",
+    show_default=True,
+    help="SVG file to write.",
+)
+@yes_option
+@with_app
+def bench_command(
+    app: App,
+    symbol: str,
+    member: str | None,
+    rates: list[int],
+    duration: float,
+    price: str | None,
+    path: Path,
+    yes: bool,
+) -> None:
+    """Load a running exchange at rising rates and plot latency against rate.
+
+    It sends real immediate-or-cancel buy orders below the market. It stops if one trades, or once
+    less than 80 % of a rate is achieved.
+
+    \b
+    Examples:
+      exchange bench ABC --member alice --yes
+      exchange bench ABC --member alice --rates 500,5000 --duration 10s --plot abc.svg
+    """
+    from cli.bench.load import Step, measure, passive_order
+    from cli.bench.plot import plot
+
+    if path.suffix.lower() != ".svg" or not path.parent.is_dir():
+        raise click.UsageError(f"--plot {path} must be an .svg file in a folder that exists")
+    order = app.run(lambda client: passive_order(client, symbol, price), member=member)
+    total = f"{sum(rates) * duration:,.0f}"
+    confirm(f"up to {total} orders in {symbol} will enter the log and audit trail", symbol, yes=yes)
+    steps: list[Step] = []
+
+    async def load(client: AsyncClient) -> None:
+        async for step in measure(client, order, rates, duration):
+            click.echo(f"{step.rate:,} orders/s: median {step.p50_us:,} us", err=True)
+            steps.append(step)
+
+    app.run(load, member=member)
+    app.output.items("steps", [step._asdict() for step in steps])
+    try:
+        path.write_text(plot(f"Order latency in {symbol}", steps), "utf-8")
+    except OSError as error:
+        raise click.FileError(str(path), error.strerror) from error
+    app.output.note(f"wrote {path}; `exctl latency` shows where the node spent its time")
