@@ -85,6 +85,12 @@ TABLE = {
         HERE + "operations.encryption", "encryption", "Encryption at rest: keygen, enable, rotate."
     ),
     "fix": Lazy(HERE + "operations.fix", "fix", "FIX sessions: sessions, reset, disconnect, log."),
+    "clearing": Lazy(
+        HERE + "clearing.group", "clearing", "Obligations, settlement, margin and statements."
+    ),
+    "action": Lazy(
+        HERE + "clearing.action", "action", "Corporate actions: dividends, splits, mergers."
+    ),
     "digest": Lazy(HERE + "operations.digest", "digest", "Digests of state and events."),
     "pki": Lazy(
         HERE + "operations.pki", "pki", "Keys and certificates of a cluster: init, issue, revoke."

@@ -30,15 +30,15 @@ from exchange.services.clearing.fold import fold
 from exchange.services.runtime.store import Store
 from tests.recorder import ABC, buy, sell
 
-MEMBERS, SHARES, PER_ENTRY = range(1, 1001), range(1, 51), 50
+MEMBERS, PER_ENTRY = range(1, 1001), 50
 MONDAY_NS, DAY_NS = 1_799_020_800 * 10**9, 86_400 * 10**9
 
 
 def _entries(trades):
-    chance = random.Random(1)
+    chance, shares = random.Random(1), range(1, min(trades // 1000, 50) + 1)
     yield 0, [CreateMember(f"m{n}", f"m{n}", "op") for n in MEMBERS]
     yield 0, [SetFeeSchedule(FeeSchedule(0, 0, 100, 300, 0), "fees", "op")]
-    for n in SHARES:
+    for n in shares:
         share = replace(ABC, symbol=f"S{n}", mic="XLOC", reference_price=10**11)
         yield 0, [CreateInstrument(share, f"s{n}", "op"), OpenSession(n, f"o{n}", "op")]
         yield 0, [AdjustPosition(m, n, 1, 10**7, 10**11, f"p{m}-{n}", "op", "in") for m in MEMBERS]
@@ -46,7 +46,7 @@ def _entries(trades):
         orders = []
         for n in range(first, first + PER_ENTRY):
             terms = str(n), chance.randrange(10, 500, 5), chance.randrange(9900, 10100) * 10**7
-            (buyer, seller), share = chance.sample(MEMBERS, 2), chance.choice(SHARES)
+            (buyer, seller), share = chance.sample(MEMBERS, 2), chance.choice(shares)
             orders += [
                 buy(buyer, *terms, instrument_id=share),
                 sell(seller, *terms, instrument_id=share),

@@ -25,7 +25,7 @@ from exchange.services.runtime import Context, Position
 from exchange.services.runtime.store import Store
 
 T = TypeVar("T")
-BACKLOG_BYTES = 32 << 20
+BACKLOG_BYTES = 128 << 20
 """Events read ahead. A backlog is applied in one transaction, which makes catching up cheap."""
 
 LINGER_MS = 100

@@ -20,6 +20,7 @@ from exchange.services.clearing.books.tables import (
     VALUATIONS,
 )
 
+_BUFFERED_MAX = 500
 _CASH = TradeRow._fields.index("value")
 
 
@@ -47,7 +48,10 @@ class History:
 
     def add_trade(self, trade: TradeRow) -> None:
         """Queue a trade."""
-        self._added[TRADES].append((*trade[:_CASH], *map(str, trade[_CASH:])))
+        rows = self._added[TRADES]
+        rows.append((*trade[:_CASH], *map(repr, trade[_CASH:])))
+        if len(rows) >= _BUFFERED_MAX:
+            self.flush()
 
     def replace_trade(self, trade: TradeRow) -> None:
         """Store a bust or correction."""

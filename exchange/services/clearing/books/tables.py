@@ -69,6 +69,7 @@ def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, .
     names = table.c.keys()[: len(rows[0])]
     target = f"{table.name} ({', '.join(names)})"
     if db.dialect.name == "sqlite":
+        db.exec_driver_sql("PRAGMA cache_size = -65536")  # KiB: an index page for every account
         marks = ", ".join("?" * len(names))
         db.exec_driver_sql(f"INSERT INTO {target} VALUES ({marks})", rows)  # noqa: S608 - our names
         return

@@ -15,7 +15,10 @@ from exchange.services.clearing.books.tables import CLOSED
 def novate(
     books: Books, instrument: Instrument, day: str, account: int, change: tuple[int, int]
 ) -> Obligation:
-    """Net a quantity and an amount into the member's obligation for a day."""
+    """Net a quantity and an amount into the member's obligation for a day.
+
+    Parts that reach zero stay, so that one sum has the same effect as its terms one by one.
+    """
     key = books.market.accounts[account].member_id, instrument.instrument_id, day
     obligation = books.netting.get(key)
     if obligation is None:
@@ -25,9 +28,13 @@ def novate(
     elif obligation.status == "instructed":
         obligation.status = "provisional"
     _change(books, instrument, obligation, account, change)
-    if not obligation.parts:
-        _close(books, obligation, "settled" if obligation.settled_qty else "canceled")
     return obligation
+
+
+def cancel_if_void(books: Books, obligation: Obligation) -> None:
+    """Close an obligation of which nothing is left."""
+    if obligation.parts and not any(map(any, obligation.parts.values())):
+        settle(books, obligation, "settled" if obligation.settled_qty else "canceled")
 
 
 def defer(
@@ -120,6 +127,8 @@ def _deliver(books: Books, obligation: Obligation, account: int, qty: int, amoun
     instrument = books.market.instruments[obligation.instrument]
     credit(books, instrument, account, qty, amount)
     _change(books, instrument, obligation, account, (-qty, -amount))
+    if not any(obligation.parts[account]):
+        del obligation.parts[account]
     obligation.settled_qty += qty
     obligation.settled_amount += amount
 
@@ -134,9 +143,8 @@ def _change(
     qty, amount = change
     books.pending[account, unit_of(instrument)] += qty * unit_size(instrument)
     books.pending[account, instrument.currency] += amount
-    before = obligation.parts.pop(account, (0, 0))
-    if (after := (before[0] + qty, before[1] + amount)) != (0, 0):
-        obligation.parts[account] = after
+    before = obligation.parts.get(account, (0, 0))
+    obligation.parts[account] = before[0] + qty, before[1] + amount
     books.obligations.changed.add(obligation.id)
 
 

@@ -9,13 +9,13 @@ from exchange.model.enums import AssetClass
 from exchange.model.instrument import Instrument
 from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.accounts import charges
-from exchange.services.clearing.amounts import unit_of, value_at
+from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Leg, TradeRow
+from exchange.services.clearing.books.records import Leg, Obligation, TradeRow
 from exchange.services.clearing.books.views import confirmations
 from exchange.services.clearing.calendars import settlement_date
-from exchange.services.clearing.settlement.netting import credit, novate
+from exchange.services.clearing.settlement.netting import cancel_if_void, credit, novate
 
 COLUMNS = (
     "trade_id",
@@ -26,14 +26,55 @@ COLUMNS = (
     "price",
     "qty",
 )
+_ID_BITS = 32
 _FUTURE = AssetClass.FUTURE.value
+
+
+class _Sums:
+    """Trades summed by instrument and account. All in one instrument settle on the same terms."""
+
+    def __init__(self, books: Books) -> None:
+        self._books = books
+        self._sums: dict[int, tuple[int, int, int]] = {}
+        self._latest: dict[int, TradeRow] = {}
+
+    def add(self, trade: TradeRow, sign: int = 1) -> None:
+        """Count (1) or reverse (-1) a trade."""
+        books, sums, base = self._books, self._sums, trade.instrument << _ID_BITS
+        self._latest[trade.instrument] = trade
+        qty, amount = sign * trade.qty, sign * (trade.value + trade.accrued)
+        held, cash, fees = sums.get(key := base | trade.buyer, (0, 0, 0))
+        sums[key] = held + qty, cash - amount, fees + sign * trade.buy_fee
+        held, cash, fees = sums.get(key := base | trade.seller, (0, 0, 0))
+        sums[key] = held - qty, cash + amount, fees + sign * trade.sell_fee
+        if accrued := sign * trade.accrued:
+            currency = books.market.instruments[trade.instrument].currency
+            legs = [Leg(trade.buyer, currency, -accrued), Leg(trade.seller, currency, accrued)]
+            books.transfer(f"accrued interest of trade {trade.id}", legs)
+        if trade.buy_commission or trade.sell_commission or books.head.rules.tiers:
+            charges.count_trade(books, trade, sign)
+
+    def book(self) -> list[Obligation]:
+        """Post the sums, and return the obligations that they changed."""
+        books, changed = self._books, []
+        for both, (qty, cash, fees) in self._sums.items():
+            key, account = divmod(both, 1 << _ID_BITS)
+            instrument, terms = books.market.instruments[key], self._latest[key]
+            change = qty, 0 if instrument.asset_class == _FUTURE else cash
+            if terms.is_deferred:
+                changed.append(novate(books, instrument, terms.settlement_date, account, change))
+            else:
+                credit(books, instrument, account, *change)
+            if fees:
+                books.settled.add((account, instrument.currency), -fees)
+        return changed
 
 
 def clear(
     books: Books, trades: Iterable[tuple[int, ...]], fees: Mapping[int, tuple[int, int]]
 ) -> None:
     """Book trades of the current day, given as COLUMNS."""
-    market, rules, head = books.market, books.rules, books.head
+    market, rules, head, sums = books.market, books.rules, books.head, _Sums(books)
     terms: dict[int, tuple[Instrument, int, str, int]] = {}
     for trade_id, ts_ns, key, buyer, seller, price, qty in trades:
         if key not in terms:
@@ -66,10 +107,11 @@ def clear(
             value,
         )
         trade = _priced(books, instrument, trade)
-        _book(books, instrument, trade, 1)
+        sums.add(trade)
         books.history.add_trade(trade)
         if books.channels:
             _confirm(books, trade)
+    sums.book()
 
 
 def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
@@ -79,7 +121,8 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
     if old is None:
         _revise_opening_balance(books, instrument, event)
         return
-    _book(books, instrument, old, -1)
+    sums = _Sums(books)
+    sums.add(old, -1)
     new, change = old._replace(status="busted"), -old.qty
     if isinstance(event, TradeCorrected):
         value = value_at(instrument, event.price) * event.qty
@@ -93,7 +136,9 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
             sell_fee=event.sell_fee,
         )
         new, change = _priced(books, instrument, new), event.qty - old.qty
-        _book(books, instrument, new, 1)
+        sums.add(new)
+    for obligation in sums.book():
+        cancel_if_void(books, obligation)
     books.history.replace_trade(new)
     if books.market.mark(instrument) == old.price:  # do not keep valuing at an erroneous price
         price = new.price if new.status == "corrected" else instrument.reference_price
@@ -114,7 +159,7 @@ def _revise_opening_balance(
     if isinstance(event, TradeCorrected):
         former = event.former_price, event.former_qty, event.former_buy_fee, event.former_sell_fee
         versions = [(-1, *former), (1, *versions[0][1:])]
-    size = instrument.base_scale if instrument.base_asset else 1
+    size = unit_size(instrument)
     for sign, price, qty, buy_fee, sell_fee in versions:
         value = 0 if instrument.asset_class == _FUTURE else value_at(instrument, price) * qty
         for order, side, fee in ((event.buy, 1, buy_fee), (event.sell, -1, sell_fee)):
@@ -145,26 +190,6 @@ def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
         )
         trade = trade._replace(worth=round(worth))
     return trade
-
-
-def _book(books: Books, instrument: Instrument, trade: TradeRow, sign: int) -> None:
-    currency, buyer, seller = instrument.currency, trade.buyer, trade.seller
-    qty = sign * trade.qty
-    amount = 0 if instrument.asset_class == _FUTURE else sign * (trade.value + trade.accrued)
-    if trade.is_deferred:
-        novate(books, instrument, trade.settlement_date, buyer, (qty, -amount))
-        novate(books, instrument, trade.settlement_date, seller, (-qty, amount))
-    else:
-        credit(books, instrument, buyer, qty, -amount)
-        credit(books, instrument, seller, -qty, amount)
-    if trade.buy_fee or trade.sell_fee:
-        books.settled.add((buyer, currency), -sign * trade.buy_fee)
-        books.settled.add((seller, currency), -sign * trade.sell_fee)
-    if accrued := sign * trade.accrued:
-        legs = [Leg(buyer, currency, -accrued), Leg(seller, currency, accrued)]
-        books.transfer(f"accrued interest of trade {trade.id}", legs)
-    if trade.buy_commission or trade.sell_commission or books.head.rules.tiers:
-        charges.count_trade(books, trade, sign)
 
 
 def _confirm(books: Books, trade: TradeRow) -> None:
