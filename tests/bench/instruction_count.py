@@ -32,7 +32,7 @@ for entries in pickle.load(sys.stdin.buffer):
 def count(checkout, setup, entries):
     PROFILE.parent.mkdir(parents=True, exist_ok=True)
     tool = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={PROFILE}", "-q"]
-    tool += ["--toggle-collect=lockstep::Engine::apply(*", "--zero-before=getppid"]
+    tool += ["--toggle-collect=lockstep::Engine::apply(*", "--dump-before=getppid"]
     tape = pickle.dumps([setup, entries])
     subprocess.run([*tool, sys.executable, "-c", REPLAY], input=tape, cwd=checkout, check=True)
     return int(re.search(r"totals: (\d+)", PROFILE.read_text())[1])
@@ -40,7 +40,7 @@ def count(checkout, setup, entries):
 
 def keeping_ids(first):
     commands = [decode_command(row) for row in command_records(first)]
-    commands.append(SetIdWindow(IdWindow(10**6, 10**6, 10**6), "window", "bench"))
+    commands.append(SetIdWindow(IdWindow(0, 0, 10**6), "window", "bench"))
     return encode_entry(1, 1, 1, len(commands), b"".join(map(encode_command, commands)))
 
 
