@@ -84,6 +84,11 @@ TABLE = {
     "encryption": Lazy(
         HERE + "operations.encryption", "encryption", "Encryption at rest: keygen, enable, rotate."
     ),
+    "algo": Lazy(
+        HERE + "trading.algo",
+        "algo",
+        "Parent orders, routing, execution costs and designated makers.",
+    ),
     "fix": Lazy(HERE + "operations.fix", "fix", "FIX sessions: sessions, reset, disconnect, log."),
     "clearing": Lazy(
         HERE + "clearing.group", "clearing", "Obligations, settlement, margin and statements."

@@ -70,7 +70,7 @@ async def test_schemathesis_finds_the_api_as_documented(tmp_path, monkeypatch):
     schemathesis = program("schemathesis")
     monkeypatch.setattr("exchange.client.service_calls.REGISTRATION_S", 0)
     (tmp_path / "schemathesis.toml").write_text(SCHEMATHESIS)
-    async with web_venue(tmp_path, "identity", secure=True) as rig:
+    async with web_venue(tmp_path, "algos", "identity", secure=True) as rig:
         alice = await rig.http("alice", operator="ops", scopes=("trade", "operate"))
         await alice.order("BUY", 10, 100)
         await rig.client("bob").submit_order("ABC", "sell", 4, "100")

@@ -25,6 +25,12 @@ RULES: dict[str, dict[P, str]] = {
         "BatchCreateInstruments",
         P.HALT: "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch CancelAllOrders",
     },
+    "AlgoService": {
+        P.ACCOUNT_READ: "GetParent ListParents GetConsolidatedBook GetExecutionCosts",
+        P.TRADE: "SubmitParent AmendParent PauseParent ResumeParent CancelParent",
+        P.MEMBER_READ: "ListMakerObligations",
+        P.MARKET_CONTROL: "DesignateMaker",
+    },
     "ApprovalService": {
         P.VENUE_READ: "ListApprovals",
         P.APPROVE: "DecideApproval",

@@ -12,6 +12,7 @@ from exchange.errors import ClientFault
 from exchange.services.fix.application.market_data import MarketData
 from exchange.services.fix.application.order_entry import OrderEntry
 from exchange.services.fix.application.order_status import OrderStatus
+from exchange.services.fix.application.parent_orders import ParentOrders
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.reference_data import ReferenceData
 from exchange.services.fix.application.trade_capture import TradeCapture
@@ -40,6 +41,7 @@ class Dispatcher:
         self._queued_bytes = 0
         self._arrived = asyncio.Event()
         for desk in (
+            ParentOrders(peer),
             orders,
             OrderStatus(peer, orders),
             TradeCapture(peer),

@@ -256,6 +256,21 @@ async def scaled_prices(fix, trade, admin):
     await fix.expect("150=F|31=0|6=0")
 
 
+async def parent_orders(fix, trade, admin):
+    """Needs the algos service."""
+    await fix.ask(f"35=D|11=@x|{BUY}|38=8|44=99|847=1000", "150=8|39=8")
+    await trade("sell", 50, 99)
+    order = f"{BUY}|44=99|847=1000|848=duration=2h interval=1h"
+    await fix.ask(f"35=D|11=@a|{order}|38=8", "150=0|39=0|151=8")
+    await fix.expect("150=F|39=1|11=@a|32=4|31=99|151=4")
+    await fix.ask(f"35=D|11=@a|{order}|38=8", "150=8|103=6")
+    await fix.ask(f"35=G|11=@b|41=@a|{order}|38=3", "35=9|434=2|39=1")
+    await fix.ask(f"35=G|11=@c|41=@a|{order}|38=6|18=S", "150=5|39=9|38=6|41=@a")
+    await fix.ask("35=H|11=@c|55=@|54=1", "150=I|39=9|14=4")
+    await fix.ask(f"35=G|11=@d|41=@c|{order}|38=6", "150=5|39=1|14=4")
+    await fix.ask("35=F|11=@e|41=@d|55=@|54=1", "150=4|39=4|151=0|14=4")
+
+
 DIALOGUES = [
     *(life_of_an_order, replace_down_to_the_executed_quantity, correction_and_bust, self_trade),
     *(refusals, duplicates, order_types_and_mass_requests, stop_that_cancels_another),

@@ -1,0 +1,1 @@
+"""Execution algorithms, smart order routing, cost analysis and market making."""

@@ -1,0 +1,251 @@
+"""Run parent orders against the live cluster.
+
+Each parent is a replicated record, written with compare-and-set under the lease before any of its
+children is sent. Whoever takes over therefore knows of every child that may exist.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+
+import msgspec
+
+from exchange.client import NotFoundError, SeqNotAvailableError, new_id
+from exchange.model import event as e
+from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.enums import KillScope
+from exchange.model.event_scan import kinds_of
+from exchange.model.instrument import Instrument
+from exchange.model.units import NS_PER_S
+from exchange.services.algos.archive import Archive
+from exchange.services.algos.config import Config
+from exchange.services.algos.execution.costs import HORIZONS_S
+from exchange.services.algos.execution.parent import Child, Parent
+from exchange.services.algos.execution.router import LIT, View
+from exchange.services.algos.venues.broker import Broker, persist
+from exchange.services.algos.venues.markets import Markets
+from exchange.services.runtime import Context, Principal
+
+PARENTS = "algos.parents"
+FINISHED_KEPT = 2000
+WITHDRAWAL_S = 3.0
+AWAY_SELL_TICKS_MIN = 10
+"""Nearer to the lowest price, the stop that reserves an away sale could trigger."""
+
+
+class Ticket(msgspec.Struct):
+    """A parent with its owner, the terms as typed, and the event after which it arrived."""
+
+    parent: Parent
+    owner: Principal
+    account: str
+    instrument_id: int
+    given: dict[str, str]
+    digest: str
+    seq: int
+    amendments: list[str] = msgspec.field(default_factory=list)
+
+
+@dataclass
+class Job:
+    """A ticket in this process."""
+
+    ticket: Ticket
+    version: int = 0
+    stored_revision: int = -1
+    changed_at: float = field(default_factory=time.monotonic)
+    wake: asyncio.Event = field(default_factory=asyncio.Event)
+    stored: asyncio.Condition = field(default_factory=asyncio.Condition)
+
+
+class Desk:
+    """All live and recently finished parents. Create it while holding the lease."""
+
+    def __init__(self, ctx: Context[Config], markets: Markets, archive: Archive) -> None:
+        self._ctx, self.markets, self.archive = ctx, markets, archive
+        self.jobs: dict[str, Job] = {}
+        self._finished: deque[str] = deque()
+        self._marking_until: dict[int, float] = {}
+        self._watcher: asyncio.Task[None] | None = None
+        found = [
+            Job(msgspec.json.decode(row.value, type=Ticket), row.version)
+            for _, row in ctx.records.items(PARENTS)
+        ]
+        for job in sorted(found, key=lambda job: job.ticket.seq):
+            parent = job.ticket.parent
+            job.stored_revision, parent.is_interrupted, parent.next_ns = parent.revision, True, 0
+            self.start(job)
+
+    def start(self, job: Job) -> None:
+        """Take on a new or recovered parent."""
+        parent = job.ticket.parent
+        self.jobs[parent.id] = job
+        if parent.is_done:
+            self._finished.append(parent.id)
+            return
+        self._watcher = self._watcher or self._ctx.spawn(self._watch(job.ticket.seq))
+        self._ctx.spawn(self._run(job))
+
+    def instrument(self, ticket: Ticket) -> Instrument:
+        """A ticket's instrument as it is now."""
+        found = self._ctx.directory.instrument(ticket.instrument_id)
+        if found is None:
+            raise LookupError(f"parent {ticket.parent.id} names an unknown instrument")
+        return found
+
+    async def commit(self, job: Job) -> None:
+        """Wait until a change is replicated, and briefly for the children that it withdraws."""
+        parent = job.ticket.parent
+        revision = parent.revision
+        job.changed_at = time.monotonic()
+        job.wake.set()
+        async with job.stored:
+            await job.stored.wait_for(lambda: job.stored_revision >= revision)
+            with suppress(TimeoutError):  # the answer then shows the quantity still working
+                async with asyncio.timeout(WITHDRAWAL_S):
+                    await job.stored.wait_for(
+                        lambda: (
+                            parent.state != "canceling"
+                            and not any(child.withdraw for child in parent.children.values())
+                        )
+                    )
+
+    async def _run(self, job: Job) -> None:
+        ticket, parent = job.ticket, job.ticket.parent
+        feed, seen = self.markets.feeds[ticket.instrument_id], None
+        for child in parent.children.values():
+            self._ctx.spawn(self._work(job, child, is_new=False))
+        while not parent.is_done:
+            job.wake.clear()
+            children = []
+            if time.time_ns() >= parent.next_ns:
+                view = await self._view(job)
+                if seen:
+                    parent.market_qty += feed.qty - seen[0]
+                    parent.market_value += feed.value - seen[1]
+                seen = (feed.qty, feed.value) if seen or view.books else None
+                children = parent.step(time.time_ns(), view)
+            if parent.revision != job.stored_revision:
+                await self._store(job)
+            for child in children:
+                self._ctx.spawn(self._work(job, child, is_new=True))
+            with suppress(TimeoutError):
+                async with asyncio.timeout((parent.next_ns - time.time_ns()) / NS_PER_S):
+                    await job.wake.wait()
+        self._finished.append(parent.id)
+        while len(self._finished) > FINISHED_KEPT:
+            await persist(self._ctx, "records", partial(self._forget, self._finished.popleft()))
+
+    async def _view(self, job: Job) -> View:
+        """A view that already shows the parent's own fills."""
+        ticket, after = job.ticket, None
+        while after != job.changed_at:
+            after = job.changed_at
+            view = await self.markets.view(self.instrument(ticket), ticket.owner.member, after)
+        floor = AWAY_SELL_TICKS_MIN * view.instrument.tick_size
+        if ticket.parent.terms.sign < 0 and any(
+            b.bids and b.bids[0][0] < floor for b in view.books
+        ):
+            books = [book for book in view.books if book.venue == LIT]
+            return view._replace(books=books, dropped=["outside venues: price too low"])
+        return view
+
+    async def _store(self, job: Job) -> None:
+        parent = job.ticket.parent
+        if parent.is_done:
+            await self.archive.put("parents", parent.id, parent.start_ns, job.ticket)
+        revision, value = parent.revision, msgspec.json.encode(job.ticket)
+        put = partial(
+            self._ctx.client.put_record, expected_version=job.version, request_id=new_id()
+        )
+        job.version = await persist(self._ctx, "records", partial(put, PARENTS, parent.id, value))
+        async with job.stored:
+            job.stored_revision = revision
+            job.stored.notify_all()
+
+    async def _forget(self, parent_id: str) -> None:
+        with suppress(NotFoundError):  # an earlier attempt got through
+            await self._ctx.client.delete_record(PARENTS, parent_id)
+        del self.jobs[parent_id]
+
+    async def _work(self, job: Job, child: Child, *, is_new: bool) -> None:
+        ticket, instrument = job.ticket, self.instrument(job.ticket)
+        broker = Broker(self._ctx, self.markets, ticket.owner, ticket.account, instrument)
+        # A child that waited out a failover was routed on quotes that are stale by now.
+        age_ms = (time.time_ns() - child.sent_ns) / 1e6
+        is_stale = bool(self.markets.away) and age_ms > 2 * self._ctx.config.stale_ms
+        async for outcome in broker.work(child, is_new=is_new and not is_stale):
+            if outcome == child.outcome:
+                continue
+            now = time.time_ns()
+            if outcome.filled > child.outcome.filled:
+                child.filled_ns = now
+                if ticket.instrument_id not in self._marking_until:
+                    self._ctx.spawn(self._mark(instrument))
+                self._marking_until[ticket.instrument_id] = time.time() + max(HORIZONS_S) + 1
+            if outcome.is_final:
+                done = msgspec.structs.replace(child, outcome=outcome)
+                await self.archive.put(
+                    f"children/{ticket.parent.id}", child.id, child.sent_ns, done
+                )
+            ticket.parent.report(child, outcome, now)
+            job.changed_at = time.monotonic()
+            job.wake.set()
+
+    async def _mark(self, instrument: Instrument) -> None:
+        """Record the midpoint each second for as long as mark-outs need it."""
+        key = instrument.instrument_id
+        while time.time() < self._marking_until[key]:
+            await asyncio.sleep(1 - time.time() % 1)
+            view = await self.markets.view(self._ctx.directory.instrument(key) or instrument)
+            if not view.closed and (midpoint := view.midpoint()):
+                second = round(time.time())
+                await self.archive.put(
+                    f"midpoints/{key}", second, second * NS_PER_S, (second, midpoint)
+                )
+        del self._marking_until[key]
+
+    async def _watch(self, after: int) -> None:
+        """Cancel parents at a kill switch or a split, including those during an outage."""
+        kinds = kinds_of(e.KillSwitchChanged, InstrumentSplit)
+        while True:
+            try:
+                async for page in self._ctx.events(after, kinds=kinds):
+                    for batch in page.batches:
+                        for record in batch.events:
+                            self._on_event(batch.head.last_seq, record.event)
+            except SeqNotAvailableError:
+                after = (await self._ctx.snapshot())[1].seq
+                for job in self.jobs.values():
+                    _cancel(job, after, "the events since its arrival are no longer kept")
+
+    def _on_event(self, seq: int, event: object) -> None:
+        if isinstance(event, InstrumentSplit):
+            for job in self.jobs.values():
+                if job.ticket.instrument_id == event.instrument_id:
+                    _cancel(job, seq, "the instrument was split")
+        elif isinstance(event, e.KillSwitchChanged) and event.engaged:
+            directory = self._ctx.directory
+            for job in self.jobs.values():
+                member = directory.member_by_name(job.ticket.owner.member)
+                member_id = member.member_id if member else 0
+                account = directory.account_by_name(member_id, job.ticket.account)
+                targets: dict[int, int] = {
+                    KillScope.MARKET: event.target_id,
+                    KillScope.INSTRUMENT: job.ticket.instrument_id,
+                    KillScope.MEMBER: member_id,
+                    KillScope.ACCOUNT: account.account_id if account else 0,
+                }
+                if targets.get(event.scope) == event.target_id:
+                    _cancel(job, seq, "a kill switch was engaged")
+
+
+def _cancel(job: Job, seq: int, why: str) -> None:
+    if job.ticket.seq < seq and not job.ticket.parent.is_done:
+        job.ticket.parent.cancel(why)
+        job.wake.set()

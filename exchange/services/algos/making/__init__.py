@@ -1,0 +1,1 @@
+"""Market making, and the measurement of designated makers."""

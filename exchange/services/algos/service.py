@@ -1,0 +1,37 @@
+"""The `algos` service."""
+
+from __future__ import annotations
+
+from exchange.services.algos.config import Config
+from exchange.services.runtime import Context, Service
+
+
+async def run(ctx: Context[Config]) -> None:
+    """Work parent orders and make markets while this copy holds the lease."""
+    from exchange.api.v1.algo_service_pb2 import DESCRIPTOR
+    from exchange.services.algos.archive import MIGRATIONS, Archive
+    from exchange.services.algos.desk import Desk
+    from exchange.services.algos.making.hosted import start_makers
+    from exchange.services.algos.making.obligations import Obligations
+    from exchange.services.algos.servicer import AlgoServicer
+    from exchange.services.algos.venues.markets import Markets
+
+    archive = Archive(await ctx.open_store(MIGRATIONS, url=ctx.config.database))
+    markets = Markets(ctx)
+    await ctx.lease()
+    desk = Desk(ctx, markets, archive)
+    servicer = AlgoServicer(ctx, desk, Obligations(ctx, archive))
+    start_makers(ctx)
+    await ctx.serve_grpc(DESCRIPTOR.services_by_name["AlgoService"], servicer)
+    ctx.ready()
+    await ctx.forever()
+
+
+SERVICE = Service(
+    run,
+    Config,
+    summary="Execution algorithms, smart routing and market making",
+    default=True,
+    extra="sql",
+    needs=("sqlalchemy", "alembic"),
+)

@@ -1,0 +1,364 @@
+"""AlgoService."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import secrets
+import time
+from collections.abc import Callable
+from datetime import date
+from typing import Any
+
+from exchange.api.v1 import algo_service_pb2 as pb
+from exchange.client import ClientError
+from exchange.errors import ClientFault
+from exchange.gateway.access.principal import member_id_of, readable_member_id
+from exchange.gateway.call import Call
+from exchange.model.enums import InstrumentStatus
+from exchange.model.instrument import Instrument
+from exchange.model.units import NS_PER_S
+from exchange.services.algos.config import Config
+from exchange.services.algos.desk import Desk, Job, Ticket
+from exchange.services.algos.execution.costs import HORIZONS_S, analyse, average_price
+from exchange.services.algos.execution.parent import Child, Parent
+from exchange.services.algos.execution.router import LIT
+from exchange.services.algos.execution.terms import DAY_NS, TEXT_MAX, parse_terms, word
+from exchange.services.algos.making.obligations import Obligations
+from exchange.services.algos.units import SIDE_NAMES, invalid, price_text, qty_text
+from exchange.services.runtime import Context, Principal
+
+LIVE_MAX = 5000
+ROWS_MAX = 1000
+AMENDMENTS_KEPT = 16
+_NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account"})
+
+
+class AlgoServicer:
+    """Members see and change their own parents; staff see all."""
+
+    def __init__(self, ctx: Context[Config], desk: Desk, obligations: Obligations) -> None:
+        self._ctx, self._desk, self._obligations = ctx, desk, obligations
+
+    async def SubmitParent(
+        self, request: pb.SubmitParentRequest, call: Call
+    ) -> pb.SubmitParentResponse:
+        """Start a parent, or return the one that this request started before."""
+        who, desk = call.principal, self._desk
+        if not 0 < len(request.request_id) <= TEXT_MAX:
+            raise invalid("request_id", f"must have 1 to {TEXT_MAX} characters")
+        instrument = await self._instrument(request.symbol)
+        account, given = await self._account(who, request.account), _given(request)
+        key = _digest(who.member, who.account, request.request_id)
+        digest = _digest(instrument.instrument_id, account, given)
+        volumes = await self._volumes(instrument, request.strategy)
+        seq = (await self._ctx.client.order_book(instrument.symbol, depth=1)).seq
+        ticket = await desk.archive.get("parents", key, Ticket)
+        if key in desk.jobs:
+            ticket = desk.jobs[key].ticket
+        if ticket is None:
+            self._check_capacity(who.member)
+            now = time.time_ns()
+            parent = Parent(
+                key, parse_terms(instrument, given, now, volumes), now, secrets.randbits(63)
+            )
+            owner = Principal(member=who.member, user=who.user, role=who.role, account=who.account)
+            ticket = Ticket(parent, owner, account, instrument.instrument_id, given, digest, seq)
+            desk.start(Job(ticket))
+            self._ctx.audit("action", who, "SubmitParent", f"{key} {instrument.symbol} {given}")
+        elif ticket.digest != digest:
+            raise ClientFault(
+                "ALREADY_EXISTS",
+                f"request_id {request.request_id!r} started parent {key} with other terms",
+            )
+        if key in desk.jobs:
+            await desk.commit(desk.jobs[key])
+        return pb.SubmitParentResponse(parent=self._shown(ticket))
+
+    async def AmendParent(
+        self, request: pb.AmendParentRequest, call: Call
+    ) -> pb.AmendParentResponse:
+        """Change the terms that are given."""
+        ticket, changes = await self._ticket(request.parent_id, call), _given(request)
+        if not changes:
+            raise invalid("qty", "or limit, duration or participation is required")
+        instrument, key = self._desk.instrument(ticket), _digest(request.request_id, changes)
+        volumes = await self._volumes(instrument, ticket.parent.terms.strategy)
+
+        def amend(parent: Parent) -> None:
+            if not request.request_id or key not in ticket.amendments:
+                terms = parse_terms(instrument, ticket.given | changes, parent.start_ns, volumes)
+                parent.amend(terms, instrument, time.time_ns())
+                ticket.given |= changes
+                ticket.amendments = [*ticket.amendments, key][-AMENDMENTS_KEPT:]
+
+        return pb.AmendParentResponse(parent=await self._change(request, call, amend))
+
+    async def PauseParent(
+        self, request: pb.PauseParentRequest, call: Call
+    ) -> pb.PauseParentResponse:
+        """Pause a parent."""
+        return pb.PauseParentResponse(parent=await self._change(request, call, Parent.pause))
+
+    async def ResumeParent(
+        self, request: pb.ResumeParentRequest, call: Call
+    ) -> pb.ResumeParentResponse:
+        """Resume a parent."""
+        return pb.ResumeParentResponse(parent=await self._change(request, call, Parent.resume))
+
+    async def CancelParent(
+        self, request: pb.CancelParentRequest, call: Call
+    ) -> pb.CancelParentResponse:
+        """Cancel a parent."""
+        return pb.CancelParentResponse(parent=await self._change(request, call, Parent.cancel))
+
+    async def GetParent(self, request: pb.GetParentRequest, call: Call) -> pb.GetParentResponse:
+        """A parent with its newest children."""
+        if request.children > ROWS_MAX:
+            raise invalid("children", f"{request.children} must be at most {ROWS_MAX}")
+        ticket = await self._ticket(request.parent_id, call)
+        instrument, answer = (
+            self._desk.instrument(ticket),
+            pb.GetParentResponse(parent=self._shown(ticket)),
+        )
+        for child in await self._children(ticket, request.children) if request.children else ():
+            answer.children.add(
+                cl_ord_id=child.id,
+                venue=child.venue,
+                qty=qty_text(instrument, child.qty),
+                price=price_text(instrument, child.price),
+                filled_qty=qty_text(instrument, child.outcome.filled),
+                outcome=child.outcome.reject or ("done" if child.outcome.is_final else "open"),
+                reason=child.reason,
+            ).time.FromNanoseconds(child.sent_ns)
+        return answer
+
+    async def ListParents(
+        self, request: pb.ListParentsRequest, call: Call
+    ) -> pb.ListParentsResponse:
+        """Live and recent parents."""
+        member = self._member(call, request.member)
+        tickets = [job.ticket for job in reversed(self._desk.jobs.values())]
+        return pb.ListParentsResponse(
+            parents=[
+                self._shown(each)
+                for each in tickets
+                if _is_visible(each, member, call)
+                and not (request.live_only and each.parent.is_done)
+            ]
+        )
+
+    async def GetConsolidatedBook(
+        self, request: pb.GetConsolidatedBookRequest, call: Call
+    ) -> pb.GetConsolidatedBookResponse:
+        """All venues' levels, in the order in which the router would take them."""
+        instrument = await self._instrument(request.symbol)
+        view = await self._desk.markets.view(instrument, call.principal.member)
+        answer = pb.GetConsolidatedBookResponse(dropped=view.dropped)
+        if view.dark_min_qty:
+            answer.dark_midpoint = price_text(instrument, view.midpoint(LIT))
+        for sign, rows in ((-1, answer.bids), (1, answer.asks)):
+            for price, qty, book in view.offers(sign):
+                rows.add(
+                    venue=book.venue,
+                    price=price_text(instrument, price),
+                    qty=qty_text(instrument, qty),
+                )
+        return answer
+
+    async def GetExecutionCosts(
+        self, request: pb.GetExecutionCostsRequest, call: Call
+    ) -> pb.GetExecutionCostsResponse:
+        """The costs of one parent, or of a day's."""
+        archive, member, day = (
+            self._desk.archive,
+            self._member(call, request.member),
+            _day(request.date),
+        )
+        if request.parent_id:
+            tickets = [await self._ticket(request.parent_id, call)]
+        else:
+            found = {
+                x.parent.id: x for x in await archive.between("parents", Ticket, day, day + DAY_NS)
+            }
+            found |= {key: job.ticket for key, job in self._desk.jobs.items()}
+            tickets = [
+                x
+                for x in found.values()
+                if _is_visible(x, member, call) and 0 <= x.parent.start_ns - day < DAY_NS
+            ]
+        answer = pb.GetExecutionCostsResponse(truncated=len(tickets) > ROWS_MAX)
+        closes: dict[tuple[str, int], int] = {}
+        for ticket in sorted(tickets, key=lambda each: each.parent.start_ns)[:ROWS_MAX]:
+            parent, instrument = ticket.parent, self._desk.instrument(ticket)
+            children = await self._children(ticket)
+            last = max([parent.start_ns, *(child.filled_ns for child in children)])
+            if (key := (instrument.symbol, last - last % DAY_NS)) not in closes:
+                closes[key] = await self._close(*key)
+            period = parent.start_ns, last + (max(HORIZONS_S) + 1) * NS_PER_S
+            marks = await archive.between(
+                f"midpoints/{ticket.instrument_id}", tuple[int, int], *period
+            )
+            cost = analyse(instrument, parent, children, dict(marks), closes[key])
+            cost.parent.CopyFrom(self._shown(ticket))
+            answer.costs.append(cost)
+        return answer
+
+    async def DesignateMaker(
+        self, request: pb.DesignateMakerRequest, call: Call
+    ) -> pb.DesignateMakerResponse:
+        """Set or remove an obligation."""
+        await self._ctx.sync()
+        if self._ctx.directory.member_by_name(request.member) is None:
+            raise ClientFault("UNKNOWN_MEMBER", f"no member is named {request.member[:TEXT_MAX]!r}")
+        await self._obligations.designate(await self._instrument(request.symbol), request)
+        self._ctx.audit("action", call.principal, "DesignateMaker", " ".join(str(request).split()))
+        return pb.DesignateMakerResponse()
+
+    async def ListMakerObligations(
+        self, request: pb.ListMakerObligationsRequest, call: Call
+    ) -> pb.ListMakerObligationsResponse:
+        """A day's measurements."""
+        rows = await self._obligations.report(
+            self._member(call, request.member), _day(request.date)
+        )
+        return pb.ListMakerObligationsResponse(obligations=rows)
+
+    async def _change(
+        self, request: Any, call: Call, change: Callable[[Parent], None]
+    ) -> pb.ParentOrder:
+        ticket = await self._ticket(request.parent_id, call)
+        change(ticket.parent)
+        action = request.DESCRIPTOR.name.removesuffix("Request")
+        self._ctx.audit("action", call.principal, action, f"{ticket.parent.id} {_given(request)}")
+        if job := self._desk.jobs.get(ticket.parent.id):
+            await self._desk.commit(job)
+        return self._shown(ticket)
+
+    def _member(self, call: Call, named: str = "") -> str:
+        directory = self._ctx.directory
+        member = directory.member(readable_member_id(call.principal, named, directory))
+        return member.name if member else ""
+
+    async def _ticket(self, parent_id: str, call: Call) -> Ticket:
+        key, ticket = parent_id.strip().lower()[:TEXT_MAX], None
+        if job := self._desk.jobs.get(key):
+            ticket = job.ticket
+        elif key.isalnum():
+            ticket = await self._desk.archive.get("parents", key, Ticket)
+        if ticket is None or not _is_visible(ticket, self._member(call), call):
+            raise ClientFault("NOT_FOUND", f"no parent order {key!r}; see `exctl algo list`")
+        return ticket
+
+    async def _children(self, ticket: Ticket, limit: int | None = None) -> list[Child]:
+        live = dict(ticket.parent.children)
+        done = await self._desk.archive.between(f"children/{ticket.parent.id}", Child, limit=limit)
+        both = live | {child.id: child for child in done}
+        return sorted(both.values(), key=lambda child: (len(child.id), child.id))[-(limit or 0) :]
+
+    async def _instrument(self, symbol: str) -> Instrument:
+        symbol = symbol.strip().upper()
+        if self._ctx.directory.instrument_by_symbol(symbol) is None:
+            await self._ctx.sync()
+        found = self._ctx.directory.instrument_by_symbol(symbol)
+        if found is None or found.status != InstrumentStatus.ACTIVE:
+            raise ClientFault(
+                "UNKNOWN_SYMBOL", f"no active instrument has the symbol {symbol[:TEXT_MAX]!r}"
+            )
+        return found
+
+    async def _account(self, who: Principal, named: str) -> str:
+        await self._ctx.sync()
+        directory = self._ctx.directory
+        found = directory.account_by_name(member_id_of(who, directory), named or who.account)
+        if found is None or who.account not in {"", found.name}:
+            raise invalid("account", f"{named[:TEXT_MAX]!r} is not one of your accounts")
+        return found.name
+
+    def _check_capacity(self, member: str) -> None:
+        live = [
+            j.ticket.owner.member for j in self._desk.jobs.values() if not j.ticket.parent.is_done
+        ]
+        most = self._ctx.config.parents_max
+        if len(live) >= LIVE_MAX or live.count(member) >= most:
+            raise ClientFault(
+                "FAILED_PRECONDITION",
+                f"at most {most} parents of a member and {LIVE_MAX} in all may be live; cancel one",
+            )
+
+    async def _volumes(self, instrument: Instrument, strategy: str) -> list[int]:
+        try:
+            return (
+                await self._ctx.client.volume_curve(instrument.symbol)
+                if word(strategy) == "vwap"
+                else []
+            )
+        except ClientError as error:
+            raise ClientFault(
+                "FAILED_PRECONDITION", f"vwap needs a volume curve: {error.message}"
+            ) from None
+
+    async def _close(self, symbol: str, day: int) -> int:
+        try:
+            if time.time_ns() < day + DAY_NS:
+                return (await self._ctx.client.get_instrument(symbol)).last_px
+            candles = await self._ctx.client.candles(
+                symbol, "1d", start_ns=day, end_ns=day + DAY_NS - 1
+            )
+        except ClientError as error:
+            self._ctx.log.warning("the report has no close for %s: %s", symbol, error)
+            return 0
+        return candles[0].close if candles else 0
+
+    def _shown(self, ticket: Ticket) -> pb.ParentOrder:
+        parent, terms, instrument = (
+            ticket.parent,
+            ticket.parent.terms,
+            self._desk.instrument(ticket),
+        )
+        is_flat = terms.strategy == "vwap" and not terms.curve
+        shown = pb.ParentOrder(
+            parent_id=parent.id,
+            member=ticket.owner.member,
+            account=ticket.account,
+            symbol=instrument.symbol,
+            side=SIDE_NAMES[terms.sign],
+            strategy=terms.strategy,
+            state=parent.state,
+            qty=qty_text(instrument, terms.qty),
+            filled_qty=qty_text(instrument, parent.filled),
+            working_qty=qty_text(instrument, parent.working),
+            remaining_qty=qty_text(instrument, terms.qty - parent.filled),
+            limit=price_text(instrument, terms.limit),
+            avg_price=average_price(instrument, parent.value, parent.filled),
+            note=parent.note
+            or ("even slices: no volume history for this period" if is_flat else ""),
+        )
+        shown.start_time.FromNanoseconds(parent.start_ns)
+        shown.end_time.FromNanoseconds(parent.end_ns)
+        return shown
+
+
+def _is_visible(ticket: Ticket, member: str, call: Call) -> bool:
+    return member in {"", ticket.owner.member} and call.principal.account in {"", ticket.account}
+
+
+def _given(request: Any) -> dict[str, str]:
+    return {
+        field.name: text for field, text in request.ListFields() if field.name not in _NOT_TERMS
+    }
+
+
+def _digest(*parts: object) -> str:
+    return base64.b32encode(hashlib.sha256(repr(parts).encode()).digest())[:13].decode().lower()
+
+
+def _day(text: str) -> int:
+    today = time.time_ns() // DAY_NS
+    try:
+        day = (date.fromisoformat(text.strip()) - date(1970, 1, 1)).days if text else today
+    except ValueError:
+        day = -1
+    if not 0 <= day <= today:
+        raise invalid("date", f"{text[:TEXT_MAX]!r} must be YYYY-MM-DD, from 1970 to today")
+    return day * DAY_NS

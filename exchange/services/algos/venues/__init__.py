@@ -1,0 +1,1 @@
+"""Connections to this exchange and to outside venues."""

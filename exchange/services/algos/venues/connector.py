@@ -1,0 +1,35 @@
+"""What the router needs of a venue."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from exchange.client import ClientError
+from exchange.model.instrument import Instrument
+from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.services.algos.execution.router import Levels
+
+DEPTH = 20
+ANSWER_S = 5.0
+VENUE_ERRORS = (ClientError, OSError)
+"""After one of these from `send`, the outcome is unknown."""
+
+
+class Connector(Protocol):
+    """Prices and quantities are in the units of our own instrument."""
+
+    async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
+        """Bids and asks that can be traded now."""
+
+    async def send(self, instrument: Instrument, child: Child) -> Outcome:
+        """Enter a child."""
+
+    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+        """A child's state, or None if it has not arrived and now never can.
+
+        A cancel request under the child's own id uses that id up. The venue then rejects a late
+        copy of the child, even from a process that has lost its lease.
+        """
+
+    async def close(self) -> None:
+        """Disconnect."""

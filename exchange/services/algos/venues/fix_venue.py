@@ -1,0 +1,147 @@
+"""An outside venue over FIX 4.4. Each logon resets the sequences, so no child is ever resent."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from exchange.client import new_id
+from exchange.config.address import parse_address
+from exchange.model.instrument import Instrument
+from exchange.services.algos.config import VenueConfig
+from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.services.algos.execution.router import Levels
+from exchange.services.algos.units import price_text, qty_text, qty_units, value_units
+from exchange.services.algos.venues.connector import ANSWER_S, DEPTH
+from exchange.services.fix.protocol.codec import FIX44, Field, Message, fields, timestamp
+from exchange.services.fix.protocol.connection import Connection
+from exchange.services.fix.protocol.initiator import connect
+from exchange.services.fix.protocol.journal import MemoryJournal
+from exchange.services.fix.protocol.session import Session, SessionId
+
+_FINAL = frozenset("2348C")
+_CANCEL_WAS_JUDGED = frozenset("016")
+_UNKNOWN_ORDER = "5"
+
+
+class FixVenue:
+    """A `Connector`. It logs on when it is first needed."""
+
+    def __init__(self, config: VenueConfig, token: str, tls: ssl.SSLContext | None) -> None:
+        self._config, self._token, self._tls = config, token, tls
+        self._address = parse_address("algos.venues.address", config.address)
+        self._link: tuple[Session, Connection] | None = None
+        self._connecting = asyncio.Lock()
+        self._inboxes: dict[str, asyncio.Queue[Message]] = {}
+
+    async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
+        """Bids and asks from a snapshot request."""
+        request: list[Field] = [
+            (262, new_id()),
+            (263, 0),
+            (264, DEPTH),
+            (267, 2),
+            (269, 0),
+            (269, 1),
+        ]
+        request += [(146, 1), self._symbol(instrument)]
+        entries = (await self._ask("V", request, lambda _: True)).group(269, 270, 271)
+        with _well_formed():
+            bids, asks = (
+                sorted(
+                    (value_units(instrument, row[270]), qty_units(instrument, row[271]))
+                    for row in entries
+                    if row[269] == side
+                )
+                for side in "01"
+            )
+        return bids[::-1], asks
+
+    async def send(self, instrument: Instrument, child: Child) -> Outcome:
+        """Enter an immediate-or-cancel order and wait for its last report."""
+        order = [*self._order(instrument, child), (40, 2), (59, 3)]
+        order.append((44, price_text(instrument, child.price)))
+        return _outcome(
+            instrument,
+            child,
+            await self._ask(
+                "D", order, lambda m: m[35] == "j" or (m[35] == "8" and m.get(39) in _FINAL)
+            ),
+        )
+
+    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+        """A child's state, or None if it has not arrived and now never can."""
+        order = self._order(instrument, child)
+        answer = await self._ask("F", [*order, (41, child.id)], lambda _: True)
+        if answer[35] != "8" and answer.get(102) not in _CANCEL_WAS_JUDGED:
+            raise ConnectionError(f"the cancel request was refused: {answer.get(58)}")
+        report = await self._ask("H", order[:3], lambda message: message.get(150) == "I")
+        return None if report.get(103) == _UNKNOWN_ORDER else _outcome(instrument, child, report)
+
+    async def close(self) -> None:
+        """Disconnect."""
+        if self._link:
+            self._link[1].close()
+
+    def _symbol(self, instrument: Instrument) -> Field:
+        return 55, self._config.symbols.get(instrument.symbol, instrument.symbol)
+
+    def _order(self, instrument: Instrument, child: Child) -> list[Field]:
+        side = 1 if child.sign > 0 else 5 if child.is_short else 2
+        qty, now = qty_text(instrument, child.qty), timestamp(time.time())
+        return [(11, child.id), self._symbol(instrument), (54, side), (38, qty), (60, now)]
+
+    async def _ask(
+        self, kind: str, body: list[Field], is_answer: Callable[[Message], bool]
+    ) -> Message:
+        """Send a request whose first field is its id."""
+        key = str(body[0][1])
+        inbox = self._inboxes[key] = asyncio.Queue()
+        try:
+            async with asyncio.timeout(ANSWER_S):
+                (await self._session()).send(kind, fields(*body), resend=False)
+                while True:
+                    if is_answer(message := await inbox.get()):
+                        return message
+        finally:
+            del self._inboxes[key]
+
+    async def _session(self) -> Session:
+        async with self._connecting:
+            if self._link is None or self._link[1].closed.is_set():
+                identity = SessionId(
+                    FIX44, self._config.member or "ROUTER", self._config.target_comp_id
+                )
+                session = Session(identity, MemoryJournal(), time.time)
+                session.on_message = self._deliver
+                user, _, password = self._token.partition(":")
+                session.logon((553, user), (554, password), heartbeat_s=10, reset=True)
+                self._link = session, await connect(*self._address, session, tls=self._tls)
+            return self._link[0]
+
+    def _deliver(self, message: Message) -> None:
+        key = message.get(11) or message.get(262) or message.get(379, "")
+        if inbox := self._inboxes.get(key):
+            inbox.put_nowait(message)
+
+
+@contextmanager
+def _well_formed() -> Iterator[None]:
+    try:
+        yield
+    except (KeyError, ValueError, ArithmeticError) as error:
+        raise ConnectionError(f"the venue sent a malformed message: {error!r}") from None
+
+
+def _outcome(instrument: Instrument, child: Child, report: Message) -> Outcome:
+    if report[35] == "j" or report.get(39) == "8":
+        return Outcome(reject=report.get(58, "rejected")[:100])
+    with _well_formed():
+        filled = qty_units(instrument, report[14])
+        if not 0 <= filled <= child.qty:
+            raise ValueError(f"CumQty {report[14]} is outside the order's quantity")
+        value = value_units(instrument, report[6], filled) if filled else 0
+        return Outcome(filled, value, is_final=report[39] in _FINAL)

@@ -1,0 +1,110 @@
+"""A Lockstep exchange over gRPC: this one, or another."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.client import AsyncClient, InvalidRequestError, NotFoundError
+from exchange.model.enums import OrderFlag
+from exchange.model.instrument import Instrument
+from exchange.model.price_scale import PriceScale
+from exchange.model.reject import RejectReason
+from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.services.algos.execution.router import DARK, Levels
+from exchange.services.algos.units import (
+    SIDE_NAMES,
+    cash_units,
+    price_text,
+    qty_text,
+    qty_units,
+    value_units,
+)
+from exchange.services.algos.venues.connector import DEPTH
+
+
+class GrpcVenue:
+    """A `Connector`. The venue may scale prices and quantities differently."""
+
+    def __init__(self, client: AsyncClient, symbols: Mapping[str, str], account: str = "") -> None:
+        self.client, self._symbols, self._account = client, symbols, account
+
+    async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
+        """Bids and asks that can be traded now."""
+        try:
+            symbol, prices, qtys = await self._listing(instrument)
+            book = await self.client.order_book(symbol, depth=DEPTH)
+        except NotFoundError:
+            return [], []
+        bids, asks = (
+            [
+                (
+                    value_units(instrument, prices.text(row.price)),
+                    qty_units(instrument, qtys.text(row.qty)),
+                )
+                for row in side
+            ]
+            for side in (book.bids, book.asks)
+        )
+        return (bids, asks) if book.phase == api.PHASE_CONTINUOUS else ([], [])
+
+    async def send(self, instrument: Instrument, child: Child, **options: Any) -> Outcome:
+        """Enter a child; `options` are those of `submit_order`."""
+        symbol, prices, _ = await self._listing(instrument)
+        options.setdefault("tif", "GTD" if child.expire_ns else "IOC")
+        try:
+            answer = await self.client.submit_order(
+                symbol,
+                SIDE_NAMES[child.sign],
+                qty_text(instrument, child.qty),
+                price_text(instrument, child.price),
+                cl_ord_id=child.id,
+                account=self._account,
+                expire_ns=child.expire_ns,
+                scale=prices,
+                flags=OrderFlag.SHORT_SELL if child.is_short else 0,
+                book="dark" if child.venue == DARK else None,
+                **options,
+            )
+        except (ValueError, InvalidRequestError) as error:
+            return Outcome(reject=str(error))
+        if answer.reject_reason:
+            return Outcome(reject=answer.reject_reason.name)
+        own = [report for report in answer.reports if report.order_id == answer.order_id]
+        fee = sum(cash_units(report.commission) for report in own)
+        return (await self._outcome(instrument, own[-1]))._replace(fee=fee)
+
+    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+        """A child's state, or None if it has not arrived and now never can."""
+        await self.client.cancel_order(child.id, cl_ord_id=child.id)
+        return await self.status(instrument, child)
+
+    async def status(self, instrument: Instrument, child: Child) -> Outcome | None:
+        """A child's state, after canceling it if it is to be withdrawn."""
+        if child.withdraw:
+            await self.client.cancel_order(child.id)
+        try:
+            order = await self.client.get_order(child.id)
+        except NotFoundError:
+            return None
+        if order.reject_reason:
+            return Outcome(reject=RejectReason(order.reject_reason).name)
+        return await self._outcome(instrument, order)
+
+    async def close(self) -> None:
+        """Disconnect."""
+        await self.client.close()
+
+    async def _listing(self, instrument: Instrument) -> tuple[str, PriceScale, PriceScale]:
+        symbol = self._symbols.get(instrument.symbol, instrument.symbol)
+        qtys = PriceScale(await self.client.qty_decimals(symbol))
+        return symbol, await self.client.price_scale(symbol), qtys
+
+    async def _outcome(self, instrument: Instrument, order: Any) -> Outcome:
+        _, prices, qtys = await self._listing(instrument)
+        filled = qty_units(instrument, qtys.text(order.cum_qty))
+        value = int(order.cum_notional or 0) - prices.offset * order.cum_qty
+        value *= 10 ** (instrument.price_decimals + instrument.qty_decimals)
+        value //= 10 ** (prices.decimals + qtys.decimals)
+        return Outcome(filled, value + instrument.price_offset * filled, 0, not order.leaves_qty)

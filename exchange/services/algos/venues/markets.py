@@ -1,0 +1,180 @@
+"""Live views of all venues, fetched when a strategy needs one and shared between strategies."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import time
+from collections import defaultdict
+from dataclasses import dataclass, field
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1.risk_service_pb2 import FeeSchedule, GetRiskSettingsResponse
+from exchange.client import AsyncClient, ClientError, Tls
+from exchange.client.endpoints import first_outside, parse_endpoints
+from exchange.errors import OperatorFault
+from exchange.model.enums import Phase
+from exchange.model.instrument import Instrument
+from exchange.services.algos.config import Config, VenueConfig
+from exchange.services.algos.execution.router import LIT, VenueBook, View
+from exchange.services.algos.venues.connector import ANSWER_S, DEPTH, VENUE_ERRORS, Connector
+from exchange.services.algos.venues.fix_venue import FixVenue
+from exchange.services.algos.venues.grpc_venue import GrpcVenue
+from exchange.services.runtime import Context
+
+SHARED_S = 0.05
+DROPPED_S = 2.0
+FEES_S = 10.0
+IDLE_S = 60.0
+SMOOTHING = 0.1
+
+
+@dataclass
+class Quality:
+    """Moving averages of a venue's results."""
+
+    fill_probability: float = 1.0
+    latency_ms: float = 0.0
+
+    def observe(self, filled_share: float, seconds: float) -> None:
+        """Take the result of one immediate order."""
+        self.fill_probability += SMOOTHING * (filled_share - self.fill_probability)
+        self.latency_ms += SMOOTHING * (min(seconds, 1) * 1000 - self.latency_ms)
+
+
+@dataclass
+class Feed:
+    """One instrument's newest view, and the running totals of its trades here."""
+
+    view: View | None = None
+    asked_at: float = 0.0
+    ready_at: float = 0.0
+    seq: int = 0
+    qty: int = 0
+    value: int = 0
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+class Markets:
+    """This exchange and the configured outside venues."""
+
+    def __init__(self, ctx: Context[Config]) -> None:
+        self._ctx = ctx
+        self.away = {each.name: (each, _connector(ctx, each)) for each in ctx.config.venues}
+        self.quality: dict[str, Quality] = defaultdict(Quality)
+        self.feeds: dict[int, Feed] = defaultdict(Feed)
+        self._dropped: dict[tuple[str, int], tuple[float, str]] = {}
+        self._settings, self._settings_until = GetRiskSettingsResponse(), 0.0
+
+    async def view(self, instrument: Instrument, member: str = "", after: float = 0.0) -> View:
+        """The market with a member's fees, requested later than the monotonic time `after`."""
+        feed, now = self.feeds[instrument.instrument_id], time.monotonic()
+        async with feed.lock:
+            if feed.view is None or feed.asked_at < after or feed.ready_at < now - SHARED_S:
+                feed.asked_at = time.monotonic()
+                try:
+                    feed.view = await self._fetch(instrument, feed)
+                except ClientError as error:
+                    feed.view = View(instrument, closed=f"no market data: {error.reason}")
+                feed.ready_at = time.monotonic()
+        fee = self.fees(member, instrument.symbol).taker_ppm
+        books = [b._replace(fee_ppm=fee) if b.venue == LIT else b for b in feed.view.books]
+        return feed.view._replace(books=books)
+
+    def fees(self, member: str, symbol: str) -> FeeSchedule:
+        """A member's fees at this exchange."""
+        tier = next((x.fee_tier for x in self._settings.member_limits if x.member == member), 0)
+        known = {(row.symbol, row.tier): row for row in self._settings.fee_schedules}
+        keys = (symbol, tier), ("", tier)
+        return next((known[key] for key in keys if key in known), FeeSchedule())
+
+    def drop(self, venue: str, instrument: Instrument, why: str) -> None:
+        """Leave a venue out for a while."""
+        self._dropped[venue, instrument.instrument_id] = time.monotonic() + DROPPED_S, why
+
+    async def _fetch(self, instrument: Instrument, feed: Feed) -> View:
+        client, symbol = self._ctx.client, instrument.symbol
+        if time.monotonic() > self._settings_until:
+            self._settings = await client.risk_settings()
+            self._settings_until = time.monotonic() + FEES_S
+        rules = (await client.dark_book(symbol)).rules
+        await self._count_trades(symbol, feed)
+        listed = [x for x in self.away.values() if not x[0].symbols or symbol in x[0].symbols]
+        away = await asyncio.gather(*(self._away_book(instrument, *each) for each in listed))
+        asked_at = time.monotonic()
+        book = await client.order_book(symbol, depth=DEPTH)
+        bids, asks = ([(row.price, row.qty) for row in side] for side in (book.bids, book.asks))
+        home = VenueBook(LIT, bids, asks, **vars(self.quality[LIT]))
+        closed = ""
+        if book.phase != api.PHASE_CONTINUOUS:
+            closed = f"{symbol} is not in continuous trading ({Phase(book.phase).name.lower()})"
+        elif away and time.monotonic() - asked_at > self._ctx.config.stale_ms / 1000:
+            closed = "market data is stale"
+        return View(
+            instrument,
+            [home, *(each for each in away if isinstance(each, VenueBook))],
+            closed,
+            max(rules.min_block_qty, 1) if rules.is_open and rules.is_continuous else 0,
+            [each for each in away if isinstance(each, str)],
+        )
+
+    async def _count_trades(self, symbol: str, feed: Feed) -> None:
+        is_idle = feed.view is None or time.monotonic() - feed.ready_at > IDLE_S
+        for limit in (8, 128, 2048, 32_768):
+            trades = await self._ctx.client.list_trades(symbol, limit=limit)
+            if is_idle or len(trades) < limit or trades[-1].seq <= feed.seq:
+                break
+        for trade in trades:
+            if trade.seq > feed.seq and trade.exec_type == api.EXEC_TYPE_TRADE:
+                feed.qty += trade.qty
+                feed.value += trade.qty * trade.price
+        feed.seq = max([feed.seq, *(trade.seq for trade in trades)])
+
+    async def _away_book(
+        self, instrument: Instrument, config: VenueConfig, venue: Connector
+    ) -> VenueBook | str:
+        name, stale_ms = config.name, self._ctx.config.stale_ms
+        until, why = self._dropped.get((name, instrument.instrument_id), (0.0, ""))
+        if time.monotonic() >= until:
+            try:
+                async with asyncio.timeout(stale_ms / 1000):
+                    bids, asks = await venue.book(instrument)
+                self._ctx.alarm(f"venue {name}", "")
+                if bids and asks and bids[0][0] >= asks[0][0]:
+                    return f"{name}: crossed book"
+                return VenueBook(name, bids, asks, config.fee_ppm, **vars(self.quality[name]))
+            except VENUE_ERRORS as error:
+                why = "stale"
+                self._ctx.alarm(f"venue {name}", str(error) or f"no book within {stale_ms} ms")
+                self.drop(name, instrument, why)
+        return f"{name}: {why}"
+
+
+def _connector(ctx: Context[Config], config: VenueConfig) -> Connector:
+    venue: Connector
+    try:
+        token = (
+            ctx.path(config.token_file).read_text("utf-8-sig").strip() if config.token_file else ""
+        )
+        roots = ctx.path(config.ca_file).read_text() if config.ca_file else ""
+        if not roots and first_outside(parse_endpoints(config.address)):
+            raise ValueError(f"{config.address} is another machine; set ca_file to use TLS")
+        if config.protocol == "fix":
+            venue = FixVenue(
+                config, token, ssl.create_default_context(cadata=roots) if roots else None
+            )
+        elif token or config.member:
+            client = AsyncClient(
+                config.address,
+                member=config.member or None,
+                token=token or None,
+                tls=Tls(roots.encode()) if roots else None,
+                timeout=ANSWER_S,
+            )
+            venue = GrpcVenue(client, config.symbols)
+        else:
+            raise ValueError("set token_file, or member for a venue in open mode")
+    except (OSError, ValueError) as error:
+        raise OperatorFault(f"algos.venues {config.name}: {error}") from None
+    ctx.cleanup.push_async_callback(venue.close)
+    return venue
