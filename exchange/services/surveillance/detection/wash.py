@@ -47,7 +47,7 @@ def on_matched_trade(limits: Thresholds, market: Market, buyer: Trader, buy: Act
     while link.other != buyer.owner:
         seller = market.traders.get(link.other)
         earlier = seller.matched_buy if seller else None
-        if not seller or not earlier or earlier.seq > link.seq or len(ring) == RING_MAX:
+        if not seller or not earlier or seller.owner in ring or len(ring) == RING_MAX:
             return None
         ring[seller.owner], link = seller, earlier
     evidence = []

@@ -1,0 +1,94 @@
+import {
+  download,
+  identifier,
+  numeric,
+  prose,
+  SIDE,
+  TIME,
+  usePages,
+} from "../compliance/records.js";
+import { api, Form, format, html, Panel, Table, toast, useApi, useState } from "../kit.js";
+
+const FILTERS = Object.entries({
+  orderId: "Order id",
+  member: "Member",
+  symbol: "Symbol",
+  kinds: "Kind",
+  startTime: "From (UTC)",
+  endTime: "To (UTC)",
+}).map(([name, label]) => ({
+  name,
+  label,
+  optional: true,
+  type: name.endsWith("Time") ? "datetime-local" : "text",
+}));
+
+function saveButton(label, path, name) {
+  const save = () =>
+    api("GET", path).then(
+      (answer) => download(name, answer.document),
+      (error) => toast(error.message, "down"),
+    );
+  return html`<button onClick=${save}>${label}</button>`;
+}
+const receipt = ({ tradeId: id }) =>
+  id !== "0" && saveButton(`Trade ${id}`, `/audit/receipts/${id}`, `receipt-${id}.json`);
+const joined = (...parts) => parts.filter(Boolean).join(" · ");
+const RECORDS = [
+  TIME,
+  { title: "Event", value: (row) => format.words(row.kind) },
+  { title: "Account", value: (row) => (row.account ? `${row.member}/${row.account}` : row.member) },
+  { title: "Symbol", value: "symbol" },
+  identifier("Order", "orderId"),
+  SIDE,
+  numeric("Size", "qty"),
+  numeric("Price", "price"),
+  { title: "Origin", value: (row) => joined(row.principal, row.address, row.gateway) },
+  { title: "Receipt", value: receipt },
+  prose("Detail", (row) => joined(row.action, row.clOrdId, row.detail)),
+];
+const SEGMENTS = [
+  { title: "File", value: "name" },
+  numeric("First record", "firstIndex"),
+  numeric("Tree size", "treeSize"),
+  { title: "Root", value: "root" },
+];
+
+function Page() {
+  const [query, setQuery] = useState("");
+  const trail = usePages(`/audit/trail?newestFirst=true${query}`);
+  const segments = useApi("/audit/segments");
+  function search(values) {
+    const parameter = ([name, value]) =>
+      `&${name}=${encodeURIComponent(name.endsWith("Time") ? `${value}:00Z` : value.trim())}`;
+    setQuery(Object.entries(values).map(parameter).join(""));
+    trail.reload();
+  }
+  const empty = trail.data?.nextPageToken
+    ? "No match yet. Older searches on."
+    : "No record matches.";
+  const proofs = html`<span class="player"
+    >${saveButton("Public keys", "/audit/keys", "keys.json")}${saveButton("Signed head", "/audit/head", "head.json")}</span
+  >`;
+  return html`<div class="page compliance">
+    <${Panel} title="Audit trail" wide actions=${trail.buttons} error=${trail.error}>
+      <${Form} fields=${FILTERS} submit="Search" onSubmit=${search} />
+      <${Table}
+        label="Records"
+        columns=${RECORDS}
+        rows=${trail.error ? [] : trail.data?.records}
+        empty=${empty}
+      />
+    <//>
+    <${Panel} title="Sealed segments" wide actions=${proofs} error=${segments.error}>
+      <${Table}
+        label="Segments"
+        columns=${SEGMENTS}
+        rows=${segments.data?.segments}
+        empty="The first segment is sealed at midnight UTC."
+      />
+    <//>
+  </div>`;
+}
+
+export default { title: "Audit", order: 72, permission: "AUDIT_READ", Page };

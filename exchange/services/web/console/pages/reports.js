@@ -1,0 +1,61 @@
+import { download, numeric } from "../compliance/records.js";
+import { api, Form, format, html, Panel, Table, useState } from "../kit.js";
+
+const PREVIEW_LINES = 100;
+const KINDS = {
+  "order-to-trade": "Order-to-trade ratios",
+  "large-positions": "Large positions",
+  "execution-quality": "Execution quality (Rule 605)",
+  lifecycle: "Order lifecycles (CAT style)",
+  transactions: "MiFID transactions (auth.016)",
+  orders: "MiFID order records (auth.113)",
+};
+const FIELDS = [
+  { name: "kind", label: "Kind", options: KINDS },
+  {
+    name: "day",
+    label: "Day (UTC, default today)",
+    type: "date",
+    optional: true,
+    when: ({ kind }) => kind !== "large-positions",
+  },
+  { name: "member", label: "Member", optional: true },
+  { name: "symbol", label: "Symbol", optional: true },
+  {
+    name: "threshold",
+    label: "Threshold",
+    type: "decimal",
+    optional: true,
+    when: ({ kind }) => ["order-to-trade", "large-positions"].includes(kind),
+  },
+];
+
+function Preview({ report: { fileName, content, records, notes } }) {
+  const lines = content.trimEnd().split("\n", PREVIEW_LINES);
+  const [headings, ...rows] = lines.map((line) => line.split(","));
+  const columns = headings.map((name, at) => ({
+    ...numeric(format.words(name), at),
+    numeric: !isNaN(rows[0]?.[at]),
+  }));
+  const save = html`<button onClick=${() => download(fileName, content)}>Download</button>`;
+  return html`<${Panel} title="${fileName}: ${records} records" wide actions=${save}>
+    ${notes.map((note) => html`<p class="notice warn">${note}.</p>`)}
+    ${fileName.endsWith(".csv") ? html`<${Table} label="First rows" columns=${columns} rows=${rows} empty="Nothing to report." />` : html`<pre class="scroll explanation" tabindex="0">${lines.join("\n")}</pre>`}
+  <//>`;
+}
+
+function Page() {
+  const [report, setReport] = useState();
+  async function create({ kind, ...filters }) {
+    setReport();
+    setReport(await api("GET", `/reports/${kind}?${new URLSearchParams(filters)}`));
+  }
+  return html`<div class="page compliance">
+    <${Panel} title="Regulatory reports" wide
+      ><${Form} fields=${FIELDS} submit="Create" onSubmit=${create}
+    /><//>
+    ${report && html`<${Preview} report=${report} />`}
+  </div>`;
+}
+
+export default { title: "Reports", order: 74, permission: "COMPLIANCE_READ", Page };

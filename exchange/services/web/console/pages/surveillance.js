@@ -1,0 +1,131 @@
+import { moment, numeric, prose, TIME, usePages } from "../compliance/records.js";
+import { Replay } from "../compliance/replay.js";
+import {
+  api,
+  ask,
+  Badge,
+  Choice,
+  format,
+  html,
+  Panel,
+  Stats,
+  Table,
+  useApi,
+  useState,
+} from "../kit.js";
+
+const EVERY = { every: 3000 };
+const TONES = { low: "info", medium: "warn", high: "down" };
+const ACTIONS = {
+  open: ["assign", "comment", "escalate", "close"],
+  escalated: ["assign", "comment", "close"],
+  closed: ["comment", "reopen"],
+};
+const PROMPTS = { assign: "Assignee", comment: "Comment" };
+const severity = (alert) => html`<${Badge} tone=${TONES[alert.severity]}>${alert.severity}<//>`;
+const link = (alert) =>
+  html`<a href="#/surveillance/${alert.id}">${format.words(alert.pattern)}</a>`;
+const SYMBOL = { title: "Symbol", value: "symbol" };
+const ALERTS = [
+  TIME,
+  { title: "Pattern", value: link },
+  { title: "Severity", value: severity },
+  SYMBOL,
+  { title: "Accounts", value: (row) => row.accounts.join(", ") },
+  { title: "Assignee", value: "assignee" },
+  prose("Explanation", "explanation"),
+];
+const SCORES = [
+  { title: "Account", value: "account" },
+  SYMBOL,
+  { title: "Measure", value: "feature" },
+  numeric("Score", (row) => format.number(row.score, 2, 2)),
+  numeric("Baseline minutes", "baselineMinutes"),
+];
+const STEPS = [
+  TIME,
+  { title: "By", value: "author" },
+  { title: "Step", value: (row) => format.words(row.action) },
+  prose("Text", "text"),
+];
+
+function Queue() {
+  const [status, setStatus] = useState("open");
+  const alerts = usePages(`/surveillance/alerts?status=${status}`, EVERY);
+  const scores = useApi("/surveillance/scores", { every: 30_000 });
+  const actions = html`<${Choice}
+      label="Status"
+      options=${Object.keys(ACTIONS)}
+      value=${status}
+      onChange=${setStatus}
+    />${alerts.buttons}`;
+  return html`<${Panel} title="Alerts" wide actions=${actions} error=${alerts.error}>
+      <${Table}
+        label="Alert queue"
+        columns=${ALERTS}
+        rows=${alerts.data?.alerts}
+        empty="No ${status} alerts."
+      />
+    <//>
+    <${Panel} title="Anomaly scores" wide error=${scores.error}>
+      <${Table}
+        label="Scores"
+        columns=${SCORES}
+        rows=${scores.data?.scores}
+        empty="An account gets a score after 15 active minutes."
+      />
+    <//>`;
+}
+
+function Case({ me, id }) {
+  const path = `/surveillance/alerts/${encodeURIComponent(id)}`;
+  const { data, error, reload } = useApi(path, EVERY);
+  if (!data) return html`<${Panel} title="Alert" wide error=${error} />`;
+  const { alert } = data;
+  function button(action) {
+    const dialog = {
+      title: `${format.words(action)}: case ${alert.id}`,
+      text: "This stays in the log for good. Enter no personal data.",
+      fields: [{ name: "text", label: PROMPTS[action] ?? "Reason" }],
+      submit: "Save",
+      onSubmit: ({ text }, requestId) =>
+        api("POST", `${path}/steps`, { action, text, requestId }).then(reload),
+    };
+    return html`<button onClick=${() => ask(dialog)}>${format.words(action)}</button>`;
+  }
+  const actions = me.permissions.includes("COMPLIANCE") && ACTIONS[alert.status].map(button);
+  const facts = {
+    Alert: alert.id,
+    "Time (UTC)": moment(alert.time),
+    Severity: severity(alert),
+    Accounts: alert.accounts.join(", "),
+    Status: alert.status,
+    Assignee: alert.assignee || format.NONE,
+  };
+  const title = `${format.words(alert.pattern)} in ${alert.symbol}`;
+  return html`<${Panel}
+      title=${title}
+      wide
+      actions=${html`<span class="player">${actions}</span>`}
+      error=${error}
+    >
+      <${Stats} values=${facts} />
+      <p class="explanation">${alert.explanation}</p>
+    <//>
+    <${Replay} alert=${alert} />
+    <${Panel} title="Case history" wide>
+      <${Table}
+        label="Steps"
+        columns=${STEPS}
+        rows=${alert.steps}
+        empty="Nobody has worked on this case yet."
+      />
+    <//>`;
+}
+
+const Page = ({ me, argument }) =>
+  html`<div class="page compliance">
+    ${argument ? html`<${Case} key=${argument} me=${me} id=${argument} />` : html`<${Queue} />`}
+  </div>`;
+
+export default { title: "Surveillance", order: 70, permission: "COMPLIANCE_READ", Page };

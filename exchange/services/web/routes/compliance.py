@@ -1,0 +1,71 @@
+"""Surveillance, the audit trail and regulatory reports."""
+
+from __future__ import annotations
+
+from contextlib import aclosing
+from datetime import date
+
+from exchange.api.v1 import audit_service_pb2 as audit
+from exchange.api.v1 import surveillance_service_pb2 as surveillance
+from exchange.api.v1.reporting_service_pb2 import CreateReportRequest
+from exchange.api.v1.reporting_service_pb2_grpc import ReportingServiceStub
+from exchange.services.runtime import Permission
+from exchange.services.web.decoding import Name, Params, View
+from exchange.services.web.gateway import Call
+from exchange.services.web.http.grpc_routes import expose
+from exchange.services.web.http.routing import route
+from exchange.services.web.problems import Problem
+
+REPORT_BYTES_MAX = 16 << 20
+
+expose("GET", "/audit/trail", audit, "SearchAuditTrail", service="audit")
+expose("GET", "/audit/keys", audit, "GetAuditKeys", service="audit")
+expose("GET", "/audit/head", audit, "GetAuditHead", service="audit")
+expose("GET", "/audit/receipts/{tradeId}", audit, "GetTradeReceipt", service="audit")
+expose("GET", "/audit/segments", audit, "ListAuditSegments", service="audit")
+for _method, _path, _rpc in (
+    ("GET", "alerts", "ListAlerts"),
+    ("GET", "alerts/{id}", "GetAlert"),
+    ("POST", "alerts/{id}/steps", "UpdateCase"),
+    ("GET", "alerts/{id}/replay", "ReplayAlert"),
+    ("GET", "scores", "ListAnomalyScores"),
+):
+    expose(_method, f"/surveillance/{_path}", surveillance, _rpc, service="surveillance")
+
+
+class ReportQuery(Params, frozen=True):
+    """A report on one UTC day; by default today."""
+
+    kind: Name
+    day: date | None = None
+    member: Name = ""
+    symbol: Name = ""
+    threshold: Name = ""
+
+
+class RegulatoryReport(View):
+    """A report file."""
+
+    file_name: str
+    records: int
+    notes: list[str]
+    content: str
+
+
+@route("GET", "/reports/{kind}", Permission.COMPLIANCE_READ)
+async def create_report(call: Call, params: ReportQuery) -> RegulatoryReport:
+    """A regulatory report of at most 16 MiB."""
+    request = CreateReportRequest(
+        kind=params.kind, member=params.member, symbol=params.symbol, threshold=params.threshold
+    )
+    if params.day:
+        request.start_time.seconds = (params.day - date(1970, 1, 1)).days * 86_400
+        request.end_time.seconds = request.start_time.seconds + 86_400
+    api, parts = await call.client.service("reporting", ReportingServiceStub), []
+    async with aclosing(api.CreateReport(request)) as stream:
+        async for part in stream:
+            parts.append(part)
+            if sum(len(one.data) for one in parts) > REPORT_BYTES_MAX:
+                raise Problem(400, "INVALID_FIELD", "the report exceeds 16 MiB; use `exctl report`")
+    content = b"".join(one.data for one in parts).decode()
+    return RegulatoryReport(parts[0].file_name, parts[0].records, list(parts[0].notes), content)
