@@ -20,6 +20,8 @@ services:
   fix: {run: [fix], cpu: 1, memory: 1Gi, storage: 20Gi}
   backoffice: {run: [history, identity], cpu: 1, memory: 4Gi, storage: 200Gi}
   clearing: {run: [clearing], cpu: 1, memory: 2Gi, storage: 100Gi}
+  audit: {run: [audit], cpu: 1, memory: 1Gi, storage: 500Gi}
+  compliance: {run: [surveillance, reporting], cpu: 1, memory: 4Gi, storage: 100Gi}
   algos: {run: [algos], cpu: 1, memory: 1Gi, storage: 20Gi}
   # Runs only if kafka.brokers is set.
   kafka: {run: [kafka], cpu: 500m, memory: 1Gi, storage: 1Gi}
