@@ -40,7 +40,9 @@ RUN = 256
 
 IN_FLIGHT_MAX = 4096
 UNSENT_BYTES_MAX = 16 << 20
+TICK_S = 0.25
 LINGER_S = 1.0
+NO_LEASE_S = 2.0
 PASSING = frozenset({"RATE_EXCEEDED", "QUEUE_FULL", "EVENT_INDEX_BEHIND"})
 """Overloads that are waited out. Others end the connection, since cancels would queue behind."""
 
@@ -79,6 +81,7 @@ class Connection(asyncio.Protocol):
         self._origin = Origin(access_log, Principal(gateway="ouch"), address, "OUCH")
         self._writable.set()
         self._spawn(self._work)
+        self._spawn(self._watch)
         self.task = self._listener.shutdown.finish(self._finish())
         self._listener.add(self)
 
@@ -124,22 +127,6 @@ class Connection(asyncio.Protocol):
         if self._stream:
             self._requests.template.cache_clear()
             self._reports.template.cache_clear()
-
-    def tick(self, now: float) -> None:
-        """Heartbeats, timeouts, revocation and checkpoints."""
-        if self._ended.done():
-            return
-        try:
-            if self._proof and self._proof.principal() != self._origin.principal:
-                self.end("the rights of this key have changed; log in again")
-            if self._has_heard or (self._is_waiting and self._writable.is_set()):
-                self._has_heard = False
-                list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
-            self._write(self._soup.tick(now))
-        except ExchangeError as error:
-            self._failed(error)
-        if self._stream and self._stream.is_checkpoint_due:
-            self._spawn(self._checkpoint)
 
     def end(self, reason: str) -> None:
         """Take no more messages. The first reason counts."""
@@ -241,6 +228,27 @@ class Connection(asyncio.Protocol):
             self._read()
             if self._steps.empty() and not self._transport.is_closing():
                 self._transport.resume_reading()
+
+    async def _watch(self) -> None:
+        """Revocation, heartbeats, timeouts and checkpoints."""
+        leased_at = time.monotonic()
+        while True:
+            await asyncio.sleep(TICK_S)
+            now = time.monotonic()
+            if self._proof and self._proof.principal() != self._origin.principal:
+                self.end("the rights of this key have changed; log in again")
+            try:
+                self._core.refuse_reads()
+                leased_at = now
+            except NotServing:  # heartbeats must not keep a client on a deposed primary
+                if now - leased_at > NO_LEASE_S:
+                    raise
+            if self._has_heard or (self._is_waiting and self._writable.is_set()):
+                self._has_heard = False
+                list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
+            self._write(self._soup.tick(now))
+            if self._stream and self._stream.is_checkpoint_due:
+                self._spawn(self._checkpoint)
 
     async def _drain(self) -> None:
         while self._in_flight:

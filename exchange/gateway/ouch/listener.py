@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from functools import partial
 
 from exchange.config.address import is_loopback, join_address, parse_address
@@ -22,7 +21,6 @@ from exchange.model.event_scan import kinds_of
 AUTO_OFFSET = 200
 PORT_MAX = 65_535
 MEMBER_SESSIONS_MAX = 32
-TICK_S = 0.25
 HANDSHAKE_S = 5.0
 _NAMES = kinds_of(InstrumentChanged, AccountChanged)
 
@@ -45,7 +43,6 @@ class OuchListener:
         self.endpoint = ""
         self.is_open = False
         self._server: asyncio.Server | None = None
-        self._timer: asyncio.TimerHandle | None = None
         self._connections: set[Connection] = set()
         self._anonymous: dict[Connection, None] = {}
         self._sessions: dict[int, dict[Port, Connection]] = {}
@@ -92,8 +89,6 @@ class OuchListener:
             oldest = next(iter(self._anonymous))
             del self._anonymous[oldest]
             oldest.end("too many connections are waiting to log in (ouch.connections)")
-        if self._timer is None:
-            self._tick()
 
     async def take_port(self, connection: Connection, port: Port) -> None:
         """Make a connection the only one of its login. Raises Overloaded."""
@@ -124,9 +119,3 @@ class OuchListener:
             if sessions := self._sessions.get(member_id):
                 for connection in sessions.values():
                     connection.on_batch(batch)
-
-    def _tick(self) -> None:
-        loop = asyncio.get_running_loop()
-        self._timer = loop.call_later(TICK_S, self._tick) if self._connections else None
-        for connection in self._connections:
-            connection.tick(time.monotonic())

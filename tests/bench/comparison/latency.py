@@ -39,8 +39,8 @@ def timed(call, pause_s=0):
     return median(samples)
 
 
-def connect(address, stack):
-    peer = stack.enter_context(socket.create_connection(address))
+def connect(address):
+    peer = socket.create_connection(address)
     peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return peer
 
@@ -49,7 +49,7 @@ def floor(folder, stack):
     server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
     stack.enter_context(subprocess.Popen([sys.executable, "-c", ECHO], stdin=server))
     peer, flush, packet = (
-        connect(server.getsockname(), stack),
+        stack.enter_context(connect(server.getsockname())),
         bare_flush(folder / "f", 1),
         enter(""),
     )
@@ -61,12 +61,10 @@ def floor(folder, stack):
     return run
 
 
-def ouch(port, stack):
-    peer, flow = connect(("127.0.0.1", port), stack), OrderFlow("o", 1)
-    replies = stack.enter_context(peer.makefile("rb"))
-    peer.send(login("m3"))
+def ouch(port):
+    flow = OrderFlow("o", 1)
 
-    def order(packet):
+    def order(peer, replies, packet):
         peer.send(packet)
         while (kind := replies.read(int.from_bytes(replies.read(2)))[:2]) != b"SA":
             assert kind not in {b"", b"SJ"}
@@ -83,7 +81,9 @@ def ouch(port, stack):
             )
             for x in reversed(flow.take(ORDERS))
         ]
-        return timed(lambda: order(packets.pop())), "closed loop"
+        with connect(("127.0.0.1", port)) as peer, peer.makefile("rb") as replies:
+            peer.send(login("m3", sequence=0))
+            return timed(lambda: order(peer, replies, packets.pop())), "closed loop"
 
     return run
 
@@ -119,7 +119,7 @@ def contenders(_options, folder, stack):
 
     return {
         "TCP echo + fdatasync": bare,
-        "Lockstep OUCH": ouch(port, stack),
+        "Lockstep OUCH": ouch(port),
         "Lockstep gRPC stream": session,
         "Lockstep Client.submit_order": blocking,
         "TCP echo + fdatasync, 5 ms idle": lambda: bare(IDLE_S),

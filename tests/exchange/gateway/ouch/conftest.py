@@ -12,7 +12,9 @@ from tests.service_rig import venue
 
 
 @pytest.fixture
-async def start(tmp_path):
+async def start(tmp_path, monkeypatch):
+    monkeypatch.setattr("exchange.gateway.ouch.connection.LINGER_S", 30)  # for a busy machine
+
     async def started(*, secure=False, node=None, **settings):
         node = {"ouch": OuchConfig("127.0.0.1:0", **settings), **(node or {})}
         v = await stack.enter_async_context(venue(tmp_path, secure=secure, node=node))

@@ -11,6 +11,7 @@ from exchange.client import instrument
 from exchange.config.node_config import CpuConfig, LimitsConfig
 from exchange.feeds import soupbintcp
 from exchange.gateway.ouch import connection, stream
+from replication.local_log import LocalLog
 from tests.ouch_rig import cancel, decode, enter, frame, login, modify, replace
 from tests.service_rig import eventually
 
@@ -83,6 +84,20 @@ async def test_a_lost_or_silent_connection_cancels_its_orders_only(start, monkey
     monkeypatch.setattr(soupbintcp, "SILENCE_S", 0.1)
     await eventually(lambda: v.node.core.feeds.statistics.open_orders == 1)
     assert [level.qty for level in (await v.admin.order_book("ABC")).bids] == [7]
+
+
+async def test_a_primary_without_a_lease_takes_no_order_and_lets_go(start, monkeypatch):
+    v = await start()
+    idle, busy = await v.ouch("alice"), await v.ouch("bob")
+    with monkeypatch.context() as patch:
+        patch.setattr(connection, "NO_LEASE_S", 0.1)
+        patch.setattr(connection, "LINGER_S", 0.1)
+        patch.setattr(LocalLog, "may_serve", False)
+        busy.send(enter("b"))
+        for client in (idle, busy):
+            with pytest.raises((EOFError, ConnectionError)):
+                await client.next()
+    assert v.node.core.feeds.statistics.accepted == 0
 
 
 async def test_a_burst_is_throttled_in_order_and_replays_from_any_number(start, monkeypatch):
