@@ -1,8 +1,9 @@
 """The simulated traders of `--demo`, which use only the public API.
 
 Each asset's dollar value follows a random walk with trends. A pair's fair price is the ratio of two
-values, which keeps BTC-USD, ETH-USD and ETH-BTC consistent. Makers keep ladders around the fair
-prices and takers trade against them. alice and bob are left to the user.
+values, which keeps BTC-USD, ETH-USD and ETH-BTC consistent. mm1 quotes around the fair
+prices with the algos service's market maker, mm2 adds depth behind the quotes, and takers
+trade against them. alice and bob are left to the user.
 """
 
 from __future__ import annotations
@@ -11,11 +12,13 @@ import asyncio
 import logging
 import math
 import random
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from decimal import Decimal
 from functools import partial
 
-from cli.local.demo_venue import MAKERS, TAKERS, furnish
+from cli.local.demo_venue import DEPOSITS, MAKERS, TAKERS, furnish
 from exchange.client import (
     AsyncClient,
     ClientError,
@@ -26,11 +29,16 @@ from exchange.client import (
 )
 from exchange.client.messages import Instrument, OrderBook
 from exchange.model.units import PRICE_SCALE
+from exchange.services.algos.config import MakerConfig
+from exchange.services.algos.making.live import LiveMaker, plain_instrument
+from exchange.services.algos.making.quoter import Quoter
 
 STEP_S = 0.4
 REPORT_S = 60.0
 RETRY_S = 1.0
 LEVELS = 16
+INSIDE_LEVELS = 2
+POSITION_QUOTES = 50
 LEVEL_GAP = 1e-4
 GAP_TICKS = (1, 2, 5, 10, 25, 50, 100, 250, 500)
 VOLATILITY = 8e-5
@@ -68,12 +76,15 @@ class Prices:
             self._dollars[asset] *= math.exp(self._chance.gauss(trend + pull, VOLATILITY))
             self._trends[asset] = trend
 
+    def fair(self, row: Instrument) -> int:
+        """An instrument's fair price."""
+        return round(self._dollars[_asset(row)] / self._dollars[row.currency] * PRICE_SCALE)
+
     def ladder(self, row: Instrument, side: str) -> list[int]:
         """Prices leading away from the fair one, on a fixed grid so that most quotes can stay."""
         ticks = row.reference_price * LEVEL_GAP / row.tick_size
         gap = row.tick_size * min(GAP_TICKS, key=lambda step: abs(step - ticks))
-        fair = self._dollars[_asset(row)] / self._dollars[row.currency] * PRICE_SCALE
-        best = int(fair // gap) + (side == "sell")
+        best = self.fair(row) // gap + (side == "sell") + SIDES[side] * INSIDE_LEVELS
         return [(best + SIDES[side] * level) * gap for level in range(LEVELS)]
 
     def quantity(self, row: Instrument, dollars: float) -> int:
@@ -86,7 +97,7 @@ def _asset(row: Instrument) -> str:
     return row.base_asset or row.symbol
 
 
-class Maker:
+class Depth:
     """Keeps a ladder on both sides, and renews the best level and a random one each step."""
 
     def __init__(self, prices: Prices, chance: random.Random) -> None:
@@ -142,14 +153,36 @@ async def run_market(endpoint: str, seed: int, say: Callable[[str], None]) -> No
         return
     prices = Prices(instruments, random.Random(seed))
     async with asyncio.TaskGroup() as group:
-        for member in MAKERS + TAKERS:
+        if any(row.base_asset for row in instruments):  # pairs and quotes need the same rules
+            group.create_task(_make_market(endpoint, MAKERS[0], prices))
+        for member in MAKERS[1:] + TAKERS:
             chance = random.Random(f"{seed}/{member}")
-            kind: Callable[[Prices, random.Random], Strategy] = Maker if member in MAKERS else Taker
+            kind: Callable[[Prices, random.Random], Strategy] = Depth if member in MAKERS else Taker
             group.create_task(_trade(endpoint, member, partial(kind, prices, chance), chance))
         group.create_task(_report(endpoint, instruments, say))
         while True:
             await asyncio.sleep(STEP_S)
             prices.step()
+
+
+async def _make_market(endpoint: str, member: str, prices: Prices) -> None:
+    quoters = []
+    for row in prices.instruments:
+        qty = Decimal(prices.quantity(row, 2 * QUOTE_DOLLARS)).scaleb(-row.qty_decimals)
+        limits = qty * POSITION_QUOTES, Decimal(DEPOSITS[row.currency])
+        config = MakerConfig(member, row.symbol, qty, *limits, decay_bp=1)
+        quoters.append(Quoter(config, plain_instrument(row)))
+
+    async def refresh() -> None:
+        for row, quoter in zip(prices.instruments, quoters, strict=True):
+            quoter.observe(time.time_ns(), prices.fair(row))
+
+    def warn(problem: str) -> None:
+        if problem:
+            log.info("%s: %s", member, problem)
+
+    async with AsyncClient(endpoint, member=member) as client:
+        await LiveMaker(client, quoters, warn).run(refresh, STEP_S)
 
 
 async def _trade(

@@ -19,7 +19,7 @@ from exchange.client import AsyncClient
 from exchange.services.fix.protocol.codec import FIX44, FIXT11, parse
 from tests.conformance.judges import missing, program, public_data
 from tests.conformance.postgres import postgres
-from tests.exchange.services.fix.dialogues import BUY, DIALOGUES, play
+from tests.exchange.services.fix.dialogues import BUY, DIALOGUES, parent_orders, play
 from tests.exchange.services.fix.rig import Counterparty, Trader, gateway_process
 from tests.service_rig import eventually, venue
 
@@ -90,11 +90,11 @@ async def quickfix(client, path, port, key):
 
 
 async def test_every_dialogue_in_both_versions(client, tmp_path):
-    async with venue(tmp_path, "fix") as v:
+    async with venue(tmp_path, "fix", "algos") as v:
         port = v.endpoints["fix"].split(":")[1]
         async with quickfix(client, tmp_path, port, await v.api_key("alice")) as both:
             for fix in both:
-                for dialogue in DIALOGUES:
+                for dialogue in (*DIALOGUES, parent_orders):
                     await play(dialogue, fix, v)
 
 

@@ -72,6 +72,7 @@ class Desk:
         self._finished: deque[str] = deque()
         self._marking_until: dict[int, float] = {}
         self._watcher: asyncio.Task[None] | None = None
+        self._caught_up = asyncio.Event()
         found = [
             Job(msgspec.json.decode(row.value, type=Ticket), row.version)
             for _, row in ctx.records.items(PARENTS)
@@ -88,7 +89,9 @@ class Desk:
         if parent.is_done:
             self._finished.append(parent.id)
             return
-        self._watcher = self._watcher or self._ctx.spawn(self._watch(job.ticket.seq))
+        self._watcher = self._watcher or self._ctx.spawn(
+            self._watch(job.ticket.seq, self.instrument(job.ticket).symbol)
+        )
         self._ctx.spawn(self._run(job))
 
     def instrument(self, ticket: Ticket) -> Instrument:
@@ -120,6 +123,8 @@ class Desk:
         feed, seen = self.markets.feeds[ticket.instrument_id], None
         for child in parent.children.values():
             self._ctx.spawn(self._work(job, child, is_new=False))
+        if job.version:  # recovered: a split or kill switch during the outage comes first
+            await self._caught_up.wait()
         while not parent.is_done:
             job.wake.clear()
             children = []
@@ -210,15 +215,22 @@ class Desk:
                 )
         del self._marking_until[key]
 
-    async def _watch(self, after: int) -> None:
+    async def _watch(self, after: int, symbol: str) -> None:
         """Cancel parents at a kill switch or a split, including those during an outage."""
         kinds = kinds_of(e.KillSwitchChanged, InstrumentSplit)
+        present = (
+            await persist(
+                self._ctx, "events", partial(self._ctx.client.order_book, symbol, depth=1)
+            )
+        ).seq
         while True:
             try:
                 async for page in self._ctx.events(after, kinds=kinds):
                     for batch in page.batches:
                         for record in batch.events:
                             self._on_event(batch.head.last_seq, record.event)
+                    if page.position.seq >= present:
+                        self._caught_up.set()
             except SeqNotAvailableError:
                 after = (await self._ctx.snapshot())[1].seq
                 for job in self.jobs.values():

@@ -8,6 +8,7 @@ import pytest
 
 from cli.local import demo_market
 from cli.local.demo_venue import furnish
+from exchange.model.enums import OrderFlag
 from tests.service_rig import eventually, venue
 
 
@@ -24,6 +25,8 @@ async def test_everything_trades_the_pairs_agree_and_funds_arrive_once(tmp_path,
             return all(prices.values()) and prices
 
         last = await eventually(all_traded)
+        quotes = await eventually(lambda: rig.admin.list_orders(member="mm1", live_only=True))
+        assert all(order.flags & OrderFlag.QUOTE for order in quotes)
         market.cancel()
         await asyncio.wait([market])
 

@@ -11,6 +11,8 @@ from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, ClientError, Command, cancel_order, new_order
+from exchange.feeds.directory import Directory
+from exchange.gateway.translate.admin import instrument_of
 from exchange.model.enums import OrderFlag
 from exchange.model.instrument import Instrument
 from exchange.model.price_scale import PriceScale
@@ -29,6 +31,11 @@ class OpenQuote:
     price: int
     qty: int
     is_canceled: bool = False
+
+
+def plain_instrument(listed: api.Instrument) -> Instrument:
+    """An instrument of the API, other than an option, as a `Quoter` takes it."""
+    return instrument_of(listed, Directory())
 
 
 async def position_of(client: AsyncClient, instrument: Instrument) -> int:

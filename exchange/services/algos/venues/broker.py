@@ -27,6 +27,8 @@ from exchange.services.runtime import Context, Principal
 
 T = TypeVar("T")
 POLL_S = 0.25
+QUIET_POLLS = 12
+"""While nothing trades, a resting child is looked up this many times less often."""
 ID_MEMORY_NS = 60 * NS_PER_S
 """A venue may have forgotten an older child, because its trading day may have ended."""
 
@@ -59,15 +61,22 @@ class Broker:
         account: str,
         instrument: Instrument,
     ) -> None:
-        self._ctx, self._markets, self._instrument = ctx, markets, instrument
+        self._ctx, self._markets, self._listed = ctx, markets, instrument
         self._member, self._account = owner.member, account
         self._home = GrpcVenue(ctx.client_for(owner), {}, account)
+
+    @property
+    def _instrument(self) -> Instrument:
+        """With its present symbol."""
+        return self._ctx.directory.instrument(self._listed.instrument_id) or self._listed
 
     async def work(self, child: Child, *, is_new: bool) -> AsyncIterator[Outcome]:
         """The child's outcomes up to the final one. A recovered child is resolved, never sent."""
         if child.venue not in {LIT, DARK}:
             yield await self._away(child, is_new=is_new)
             return
+        feed = self._markets.feeds[self._listed.instrument_id]
+        last_trade = feed.seq
         outcome = await self._enter(self._home, child, is_new=is_new)
         while True:
             fees = self._markets.fees(self._member, self._instrument.symbol)
@@ -75,7 +84,11 @@ class Broker:
             yield outcome if outcome.fee else self._with_fee(outcome, ppm)
             if outcome.is_final:
                 return
-            await asyncio.sleep(POLL_S)
+            for _ in range(QUIET_POLLS):
+                await asyncio.sleep(POLL_S)
+                if child.withdraw or feed.seq != last_trade:
+                    break
+            last_trade = feed.seq
             status = partial(self._home.status, self._instrument, child)
             outcome = await persist(self._ctx, "order status", status) or _missing(child)
 

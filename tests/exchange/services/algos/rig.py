@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+from contextlib import contextmanager
+
 from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2_grpc import AlgoServiceStub
 from exchange.client import new_id
@@ -34,3 +38,17 @@ class Algos:
 
 async def position(client):
     return sum(row.qty for row in await client.positions())
+
+
+async def running_copies(admin):
+    return [x for x in await admin.services() if (x.name, x.state) == ("algos", "running")]
+
+
+@contextmanager
+def process(*arguments):
+    """An `exchange` command that ends by SIGKILL."""
+    with subprocess.Popen([sys.executable, "-m", "cli.exchange", *map(str, arguments)]) as started:
+        try:
+            yield started
+        finally:
+            started.kill()

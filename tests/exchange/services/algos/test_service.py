@@ -60,6 +60,15 @@ async def test_halts_and_kill_switches(tmp_path):
         await v.admin.engage_kill_switch(kill_target("member", member="alice"), "test")
         await alice.until(key, state="canceled", note="50 unfilled: a kill switch was engaged")
 
+        other = Algos(v.client("mm1"))
+        key = await other.submit("twap", 100, duration="1h", limit="90")
+        await v.stop("algos")
+        await v.admin.engage_kill_switch(kill_target("member", member="mm1"), "test")
+        await v.admin.release_kill_switch(kill_target("member", member="mm1"), "test")
+        await v.client("bob").submit_order("ABC", "sell", 500, "90")
+        await v.restart("algos")
+        await other.until(key, state="canceled", filled_qty="0")
+
 
 async def test_exctl(tmp_path):
     async with venue(tmp_path, "algos") as v:
