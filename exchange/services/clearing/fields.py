@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterable
+from contextlib import suppress
 from datetime import date
 from fractions import Fraction
+from functools import lru_cache
 
 from exchange.client.decimals import scaled
 from exchange.errors import ClientFault
@@ -30,16 +33,28 @@ def refused(message: str) -> ClientFault:
 
 
 def day(value: str, field: str) -> str:
-    """A year-first date as YYYY-MM-DD; "" stays."""
+    """An unambiguous date as YYYY-MM-DD; "" stays."""
     if not value:
         return ""
-    try:
-        found = date.fromisoformat(re.sub(r"[/.]", "-", value.strip()))
-    except ValueError:
-        raise invalid(field, f"{value[:40]!r} is not a date such as 2027-03-31") from None
+    readings = _dates(value.strip()[:40])
+    if len(readings) != 1:
+        problem = "is ambiguous; write" if readings else "is not"
+        raise invalid(field, f"{value[:40]!r} {problem} a date such as 2027-03-31")
+    (found,) = readings
     if found.year not in YEARS:
         raise invalid(field, f"{value} is outside the years {YEARS[0]} to {YEARS[-1]}")
     return found.isoformat()
+
+
+@lru_cache(1024)
+def _dates(value: str) -> frozenset[date]:
+    with suppress(ValueError):
+        return frozenset({date.fromisoformat(value)})
+    found = set()
+    for form in ("%Y/%m/%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d %b %Y", "%d-%b-%Y"):
+        with suppress(ValueError):
+            found.add(date(*time.strptime(value, form)[:3]))
+    return frozenset(found)
 
 
 def number(value: str, field: str, decimals: int = CASH_DECIMALS) -> int:
