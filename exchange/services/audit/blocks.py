@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import secrets
+import struct
 from collections.abc import Iterator, Sequence
 from functools import cache, cached_property
 from hashlib import shake_128
-from struct import Struct
 from typing import Any
 
 import msgspec
@@ -15,7 +15,7 @@ import zstandard
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.feeds.directory import Directory
 from exchange.model.batch import EventBatch
-from exchange.model.codec import event_at, event_spans
+from exchange.model.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_at
 from exchange.model.event import EventKind, Trade
 from exchange.model.event_columns import columns, fields, rows
 from exchange.model.price_scale import PriceScale
@@ -29,7 +29,8 @@ TRADES = (Trade, TradeBusted, TradeCorrected)
 TRADE_KINDS = frozenset(EVENT_KIND[one] for one in TRADES)
 SALT_BYTES = 16
 BYTES_MAX = 256 << 20
-_EVENT = Struct("<cQQQ")  # b"E", seq, time, log index
+_SPAN = struct.Struct("<HB")  # length and kind of an event record
+_EVENT = struct.Struct("<cQQQ")  # b"E", seq, time, log index
 
 
 class Block(msgspec.Struct, array_like=True, dict=True):
@@ -94,15 +95,21 @@ class Block(msgspec.Struct, array_like=True, dict=True):
 
     def leaves(self) -> list[bytes]:
         """One salted leaf for each record."""
-        records, labels, pack = [], iter(self.labels), _EVENT.pack
+        records, labels, pack, span = [], iter(self.labels), _EVENT.pack, _SPAN.unpack_from
         try:
             for batch in self.batches:
                 raw, (_, count, log_index, ts_ns, first_seq) = batch.raw, batch.head
-                seqs = range(first_seq, first_seq + count)
-                for seq, (kind, start, end) in zip(seqs, event_spans(raw), strict=True):
-                    record = pack(b"E", seq, ts_ns, log_index) + raw[start:end]
+                at = BATCH_HEAD_SIZE
+                for seq in range(first_seq, first_seq + count):  # `event_spans` costs too much here
+                    length, kind = span(raw, at)
+                    if length < RECORD_HEAD_SIZE:
+                        raise ValueError(f"event {seq} is too short")
+                    record = pack(b"E", seq, ts_ns, log_index) + raw[at : at + length]
                     records.append(record + next(labels, b"") if kind in TRADE_KINDS else record)
-        except ValueError as error:
+                    at += length
+                if at != len(raw):
+                    raise ValueError(f"entry {log_index} does not end with its last event")
+        except (ValueError, struct.error) as error:
             raise NotAuthentic(f"a block is damaged: {error}") from error
         records += [b"A" + event for event in self.raw_access]
         salts = shake_128(self.seed).digest(SALT_BYTES * len(records))
@@ -116,7 +123,7 @@ def trade_in(leaf: bytes) -> dict[str, str]:
     if leaf[SALT_BYTES] != ord("E") or not isinstance(trade := event_at(record, 0), TRADES):
         raise NotAuthentic("the record is not about a trade")
     _, seq, ts_ns, _ = _EVENT.unpack_from(leaf, SALT_BYTES)
-    label = record[int.from_bytes(record[:2], "little") :]
+    label = record[_SPAN.unpack_from(record)[0] :]
     symbol, decimals, offset, qty_decimals, buyer, seller = msgspec.json.decode(label)
     return {
         "kind": EventKind(EVENT_KIND[type(trade)]).name.lower(),

@@ -42,7 +42,8 @@ class Frontier:
                 hashes = [self.peaks.pop(), *hashes]
             if len(hashes) % 2:
                 unpaired.append(hashes[-1])
-            hashes = list(map(node_hash, hashes[::2], hashes[1::2]))
+            pairs = zip(hashes[::2], hashes[1::2], strict=False)
+            hashes = [sha256(b"\1" + left + right).digest() for left, right in pairs]
             position //= 2
         self.peaks += reversed(unpaired)
         return levels

@@ -34,7 +34,7 @@ function Preview({ report: { fileName, content, records, notes } }) {
   const lines = content.trimEnd().split("\n", PREVIEW_LINES);
   const [headings, ...rows] = lines.map((line) => line.split(","));
   const columns = headings.map((name, at) => ({
-    ...numeric(format.words(name), at),
+    ...numeric(name === "lei" ? "LEI" : format.words(name), at),
     numeric: !isNaN(rows[0]?.[at]),
   }));
   const save = html`<button onClick=${() => download(fileName, content)}>Download</button>`;

@@ -1,0 +1,37 @@
+"""The detectors on the simulator."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.services.surveillance.detection import monitor
+from exchange.services.surveillance.thresholds import Thresholds
+from exchange.sim import Market
+
+
+@pytest.fixture
+def market():
+    simulated = Market(record=True)
+    simulated.add_instrument("ABC", tick="0.01")
+    return simulated
+
+
+@pytest.mark.parametrize("sides", [("buy", "sell"), ("sell", "buy")])
+def test_a_ring_is_found_in_either_direction(market, sides):
+    for pair in ("ab", "bc", "ca") * 2:
+        for member, side in zip(pair, sides, strict=True):
+            market.submit(member, "ABC", side, 10, "100")
+    (alert,) = monitor.Monitor(Thresholds()).feed(market.drain().batches)
+    assert (alert.pattern, alert.accounts, len(alert.evidence)) == ("wash_trade", [1, 2, 3], 12)
+
+
+def test_state_stays_bounded_however_many_owners_come(market, monkeypatch):
+    monkeypatch.setattr(monitor, "ITEMS_MAX", 60)
+    monkeypatch.setattr(monitor, "SWEEP_EVENTS", 1)
+    for number in range(100):
+        market.advance("1s")
+        market.submit(f"m{number}", "ABC", "buy", 10, "100")
+    watching = monitor.Monitor(Thresholds())
+    watching.feed(market.drain().batches)
+    assert list(watching.state.markets[1].traders) == list(range(91, 101))
+    assert watching.state.evicted == 90
