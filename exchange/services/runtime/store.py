@@ -7,18 +7,19 @@ import zlib
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import sqlalchemy as sa
+
+# Not deferred: Alembic's circular imports fail if several stores' threads run them at once.
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
 
 from exchange.client.events import Position
 from exchange.errors import OperatorFault
 
-if TYPE_CHECKING:
-    from alembic.operations import Operations
-
 T = TypeVar("T")
-Migration = Callable[["Operations"], None]
+Migration = Callable[[Operations], None]
 
 STATE = sa.Table(
     "service_state",
@@ -125,9 +126,6 @@ class Store:
                 f"knows only {len(migrations)}; run the newer release"
             )
         for migration in migrations[state.schema_version :]:
-            from alembic.migration import MigrationContext
-            from alembic.operations import Operations
-
             migration(Operations(MigrationContext.configure(db)))
         db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
         return Position(state.seq, state.ts_ns)
