@@ -1,7 +1,8 @@
-"""Keep the gRPC server alive when a call's method name is not valid text.
+"""A gRPC server with an accept loop for each method, made by overriding two private classes.
 
-grpcio's main loop decodes unregistered method names, and a failure there ends the server. This
-overrides two of its private classes to refuse such calls without decoding the name.
+grpcio's own loop has two faults. It decodes unregistered method names, and a name that is not valid
+text ends the server. It also waits on all registered methods again after every call, so that each
+call costs time in the size of the API.
 """
 
 from __future__ import annotations
@@ -38,21 +39,29 @@ class _Calls(AioServer):  # type: ignore[misc]  # the stubs do not know it
         super().__init__(loop, None, (), interceptors, tuple(options), None)
         self._events = loop
         self._doors = tuple(interceptors)
-        self._refusals: set[asyncio.Task[None]] = set()
+        self._handlers: dict[str, Any] = {}
+        self._running: set[asyncio.Task[None]] = set()
 
-    # The main loop waits for the first such call, and there never is one. Raises when it stops.
+    def add_registered_method_handlers(self, method_handlers: dict[str, Any]) -> None:
+        self._handlers.update(method_handlers)
+        super().add_registered_method_handlers(method_handlers)
+
+    # The main loop waits for these two, which never return. They raise when the server stops.
     async def _request_call(self) -> None:
-        is_one_too_many = False
         while True:
-            call = await super()._request_call()
-            refusal = _handle_rpc(
-                UNKNOWN_METHOD, NO_METHODS, self._doors, call, self._events, is_one_too_many
-            )
-            task = self._events.create_task(
-                _schedule_rpc_coro(refusal, call, self._events, UNKNOWN_METHOD)
-            )
-            self._refusals.add(task)
-            task.add_done_callback(self._refusals.discard)
+            self._begin(await super()._request_call(), UNKNOWN_METHOD, NO_METHODS)
+
+    async def _request_registered_call(self, method: bytes) -> None:
+        name, resolver = method.decode(), _MethodResolver([], self._handlers)
+        while True:
+            self._begin(await super()._request_registered_call(method), name, resolver)
+
+    def _begin(self, call: object, name: str, resolver: object) -> None:
+        is_one_too_many = False
+        answer = _handle_rpc(name, resolver, self._doors, call, self._events, is_one_too_many)
+        task = self._events.create_task(_schedule_rpc_coro(answer, call, self._events, name))
+        self._running.add(task)
+        task.add_done_callback(self._running.discard)
 
 
 class _Server(_server.Server):
