@@ -44,14 +44,15 @@ class Log:
         self.cancel = self.replace = self.submit
         self.read: Callable[[tuple[bytes, ...]], Result] = partial(read_result, names)
         self.apply_rows: Callable[..., bytes] | None = None
+        self.context: tuple[Any, ...] | None = None
         if native.CALLS is not None:
             apply = getattr(engine, "apply_directly", engine.apply)
-            context = (  # in the order of native/src/context.hpp
+            self.context = (  # in the order of native/src/context.hpp
                 *(apply, memoryview(self._position), self.recorded, names),
                 *(names.members, names.member_names, names.by_symbol, names.by_id),
                 *(SIDES, TIFS, FLAGS, SIDE_NAMES, REASONS, Result, Trade, fee_of),
             )
-            calls = native.CALLS.bind(context)
+            calls = native.CALLS.bind(self.context)
             self.submit, self.cancel, self.replace, self.read, self.apply_rows = calls
 
     @property

@@ -17,7 +17,7 @@ from exchange.model.risk_command import AdjustCash, SetAccountLimits, SetFeeSche
 from exchange.model.terms import NO_TERMS, NOTHING_CHANGED
 from exchange.scenario.venue import START_NS
 from exchange.sim import arguments as a
-from exchange.sim import commands
+from exchange.sim import commands, native
 from exchange.sim.directory import units_of
 from exchange.sim.log import OPERATOR, Log
 from exchange.sim.results import CASH, Book, Level, Order, Quantity, QueuedOrder, Result, order_of
@@ -41,8 +41,12 @@ class Market:
         self, engine: str = AUTO, *, start_ns: int = START_NS, record: bool = False
     ) -> None:
         a.check_names("engine", [engine], (AUTO, *ENGINE_NAMES))
-        self._log = Log(build_engine(engine), record=record)
+        self._attach(build_engine(engine), record=record)
         self.advance_to(a.unsigned("start_ns", start_ns))
+
+    def _attach(self, engine: Engine, *, record: bool) -> None:
+        self._log = Log(engine, record=record)
+        self._context = self._log.context  # read by the native shortcuts
 
     # Orders
 
@@ -244,7 +248,7 @@ class Market:
         """A market that continues from a snapshot made by either engine."""
         market = cls(engine)
         market.engine.restore(snapshot)
-        market._log = Log(market.engine, record=record)
+        market._attach(market.engine, record=record)
         return market
 
     def fork(self) -> Self:
@@ -253,11 +257,14 @@ class Market:
             self.snapshot(), self.engine.name, record=self._log.recorded is not None
         )
 
-    def __getstate__(self) -> tuple[bytes, bool]:
-        return self.snapshot(), self._log.recorded is not None
+    def __getstate__(self) -> tuple[bytes, bool, dict[str, Any]]:
+        attributes = vars(self) | {"_log": None, "_context": None}
+        return self.snapshot(), self._log.recorded is not None, attributes
 
-    def __setstate__(self, state: tuple[bytes, bool]) -> None:
-        vars(self).update(vars(Market.restore(state[0], record=state[1])))
+    def __setstate__(self, state: tuple[bytes, bool, dict[str, Any]]) -> None:
+        snapshot, record, attributes = state
+        vars(self).update(attributes)
+        self._attach(Market.restore(snapshot).engine, record=record)
 
     # Views
 
@@ -345,3 +352,6 @@ class Market:
         if view and view.order.order_id:
             return member_id, view.order.order_id, "", view
         return member_id, 0, order, None
+
+
+native.add_shortcuts(Market, "submit", "cancel", "replace")

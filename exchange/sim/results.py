@@ -95,11 +95,15 @@ class Result(msgspec.Struct, frozen=True, gc=False, eq=False):
     order_id: int
     reason: str
     trades: list[Trade]
-    _raw: tuple[bytes, ...]
+    _encoded: bytes | tuple[bytes, ...]
     _directory: Directory
 
     def __repr__(self) -> str:
         return f"Result(order_id={self.order_id}, reason={self.reason!r}, trades={self.trades})"
+
+    @property
+    def _raw(self) -> tuple[bytes, ...]:
+        return (self._encoded,) if isinstance(self._encoded, bytes) else self._encoded
 
     @property
     def batches(self) -> list[EventBatch]:

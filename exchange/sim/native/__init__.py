@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import inspect
 from typing import Any
 
 from exchange.model.built_from import is_stale, why_absent
@@ -20,3 +21,13 @@ def _load() -> Any:
 
 CALLS = _load()
 """The extension, or None if it is missing or stale. Python then gives the same results."""
+
+
+def add_shortcuts(owner: type, *names: str) -> None:
+    """Replace methods by native ones that call them for anything but plain positional arguments."""
+    for name in names if CALLS is not None else ():
+        method = getattr(owner, name)
+        parameters = inspect.signature(method).parameters.values()
+        listed = ", ".join(str(one.replace(annotation=one.empty)) for one in parameters)
+        doc = f"{name}(${listed})\n--\n\n{inspect.getdoc(method)}"
+        setattr(owner, name, getattr(CALLS, f"{name}_method")(owner, method, doc))

@@ -63,12 +63,12 @@ class Engine {
     out.command_no = kTimerNo;
     before_entry(s, out, count);
     if (!begins_epoch) fire_timers(out);
-    Lookahead ahead(s, at, entry + size);
+    if (count > 1) ahead_.emplace(s, at, entry + size);
     for (uint32_t no = 0; no < count; ++no) {
       uint16_t length;
       std::memcpy(&length, at, 2);
       out.command_no = no;
-      run(out, at, length, ahead.next(no));
+      run(out, at, length, count > 1 ? ahead_->next(no) : 0);
       follow(s, out);
       out.finish();
       at += length;
@@ -276,6 +276,7 @@ class Engine {
 
   std::unique_ptr<State> state_;
   Out out_, snapshot_;
+  std::optional<Lookahead> ahead_;  // of the entry being applied
 };
 
 }  // namespace lockstep

@@ -27,12 +27,12 @@ struct Object {
 PyObject* invariant_error = nullptr;
 PyObject* snapshot_error = nullptr;
 
-// Runs `work` without the GIL; a C++ exception becomes a Python one.
+// Runs `work` without the GIL, unless it is brief; a C++ exception becomes a Python one.
 template <class Work>
-bool guarded(Work&& work) {
+bool guarded(Work&& work, bool is_brief = false) {
   std::string what;
   PyObject* kind = nullptr;
-  Py_BEGIN_ALLOW_THREADS
+  PyThreadState* thread = is_brief ? nullptr : PyEval_SaveThread();
   try {
     work();
   } catch (const lockstep::Invariant& e) {
@@ -48,7 +48,7 @@ bool guarded(Work&& work) {
     kind = invariant_error;
     what = e.what();
   }
-  Py_END_ALLOW_THREADS
+  if (thread) PyEval_RestoreThread(thread);
   if (!kind) return true;
   PyErr_SetString(kind, what.c_str());
   return false;
@@ -93,6 +93,17 @@ PyObject* apply(PyObject* object, PyObject* argument) {
   });
   PyBuffer_Release(&entry);
   return fine ? bytes_of(batch) : nullptr;
+}
+
+// For the library, which has no other thread to let in between two single commands.
+PyObject* apply_directly(PyObject* object, PyObject* entry) {
+  if (!PyBytes_Check(entry) || PyBytes_GET_SIZE(entry) > 256) return apply(object, entry);
+  std::string_view batch;
+  auto work = [&] {
+    batch = reinterpret_cast<Object*>(object)->engine->apply(
+        reinterpret_cast<uint8_t*>(PyBytes_AS_STRING(entry)), static_cast<size_t>(PyBytes_GET_SIZE(entry)));
+  };
+  return guarded(work, true) ? bytes_of(batch) : nullptr;
 }
 
 PyObject* snapshot(PyObject* object, PyObject*) {
@@ -267,6 +278,7 @@ PyObject* day_trades(PyObject* object, PyObject* args) {
 
 PyMethodDef methods[] = {
     {"apply", apply, METH_O, "Apply one entry; its event batch."},
+    {"apply_directly", apply_directly, METH_O, "The same, keeping the GIL for a small entry."},
     {"snapshot", snapshot, METH_NOARGS, "The whole state, canonically encoded."},
     {"begin_snapshot", begin_snapshot, METH_O,
      "Have a child process write the snapshot; None with fewer ids of orders than that."},

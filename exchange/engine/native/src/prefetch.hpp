@@ -10,7 +10,8 @@ namespace lockstep {
 class Lookahead {
  public:
   Lookahead(const State& s, const uint8_t* begin, const uint8_t* end)
-      : s_(s), at_(begin), end_(end) {
+      : s_(s), at_(begin), end_(end),
+        are_books_cached_(s.open_count < 8'192 && s.accounts.size() * s.listings.size() < 256) {
     for (unsigned i = 0; i < kFirst; ++i) look(i);
     for (unsigned i = 0; i < kSecond; ++i) reach_for_order(hints_[i]);
   }
@@ -18,6 +19,7 @@ class Lookahead {
   // Moves on to the next command, number `no`; the hash of its name, 0 = not known.
   uint64_t next(uint32_t no) {
     look(no + kFirst);
+    if (are_books_cached_) return hint(no).hash;
     reach_for_order(hint(no + kSecond));
     reach_around(hint(no + kThird));
     reach_for_met(hint(no + kFourth));
@@ -72,6 +74,7 @@ class Lookahead {
     h.hash = id.key;
     s_.names->prefetch(id.hash);
     s_.retired.prefetch(id);
+    if (are_books_cached_) return;
     if (name_at != kNameAt[CommandKind::NEW_ORDER_]) {
       h.order_id = load<uint64_t>(record + kHead + 4);
       s_.orders.prefetch(h.order_id);
@@ -138,10 +141,11 @@ class Lookahead {
     lines(reinterpret_cast<const char*>(line) + (buys ? 0 : 64), 1);
     return nullptr;
   }
-  static constexpr unsigned kListingLines = 8;
+  static constexpr unsigned kListingLines = 10;
 
   const State& s_;
   const uint8_t *at_, *end_;
+  bool are_books_cached_;  // so small that fetching them costs more than it saves
   Hint hints_[kRing];
 };
 

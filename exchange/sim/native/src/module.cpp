@@ -11,20 +11,57 @@
 namespace lockstep {
 namespace {
 
-template <PyObject* (*function)(PyObject*, PyObject* const*), Py_ssize_t count>
-PyMethodDef method(const char* name) {
-  auto call = +[](PyObject* self, PyObject* const* args, Py_ssize_t given) -> PyObject* {
-    if (given != count) return PyErr_Format(PyExc_TypeError, "expected %zd arguments", count);
-    try {
-      return function(self, args);
-    } catch (const Raised&) {
-      return nullptr;
-    } catch (const std::bad_alloc&) {
-      return PyErr_NoMemory();
-    }
-  };
-  return {name, reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(call)), METH_FASTCALL, nullptr};
+using Function = PyObject* (*)(PyObject*, PyObject* const*);
+
+template <Function function, Py_ssize_t count>
+PyObject* guarded(PyObject* self, PyObject* const* args, Py_ssize_t given) {
+  if (given != count) return PyErr_Format(PyExc_TypeError, "expected %zd arguments", count);
+  try {
+    return function(self, args);
+  } catch (const Raised&) {
+    return nullptr;
+  } catch (const std::bad_alloc&) {
+    return PyErr_NoMemory();
+  }
 }
+PyCFunction untyped(auto* call) { return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(call)); }
+
+template <Function function, Py_ssize_t count>
+PyMethodDef method(const char* name) {
+  return {name, untyped(&guarded<function, count>), METH_FASTCALL, nullptr};
+}
+
+// A method of Market that tries `function` without a Python frame, then the Python method.
+template <Function function, Py_ssize_t count>
+struct Shortcut {
+  static inline PyObject *general, *context_name, *doc;
+  static inline PyMethodDef definition;
+
+  static PyObject* call(PyObject* self, PyObject* const* args, Py_ssize_t given, PyObject* keywords) {
+    PyObject* defaults = PyFunction_GET_DEFAULTS(general);
+    Py_ssize_t required = count - (defaults ? PyTuple_GET_SIZE(defaults) : 0);
+    if (!keywords && required <= given && given <= count) {
+      Held context(PyObject_GetAttr(self, context_name));
+      if (!context) return nullptr;
+      if (context.get() != Py_None) {
+        PyObject* all[count];
+        for (Py_ssize_t i = 0; i < count; ++i) all[i] = i < given ? args[i] : item(defaults, i - required);
+        Held result(guarded<function, count>(context.get(), all, count));
+        if (result.get() != Py_None) return result.release();
+      }
+    }
+    Held bound(PyMethod_New(general, self));
+    return bound ? PyObject_Vectorcall(bound.get(), args, size_t(given), keywords) : nullptr;
+  }
+  // Arguments: the class, its Python method, and the docstring with the signature.
+  static PyObject* make(PyObject*, PyObject* const* args) {
+    general = Py_NewRef(args[1]);
+    doc = Py_NewRef(args[2]);
+    context_name = checked(PyUnicode_InternFromString("_context"));
+    definition = {PyEval_GetFuncName(general), untyped(&call), METH_FASTCALL | METH_KEYWORDS, PyUnicode_AsUTF8(doc)};
+    return PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(args[0]), &definition);
+  }
+};
 
 PyObject* read_result(PyObject* context, PyObject* const* args) { return result_of(context, args[0]); }
 
@@ -42,7 +79,9 @@ PyObject* bind_context(PyObject*, PyObject* const* args) {
 }
 
 PyMethodDef functions[] = {method<bind_context, 1>("bind"), method<events, 3>("events"),
-                           method<factorize, 2>("factorize"), {}};
+                           method<factorize, 2>("factorize"), method<Shortcut<submit, 8>::make, 3>("submit_method"),
+                           method<Shortcut<cancel, 2>::make, 3>("cancel_method"),
+                           method<Shortcut<replace, 4>::make, 3>("replace_method"), {}};
 PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_calls", "Commands and results of exchange.sim.", -1,
                           functions, nullptr, nullptr, nullptr, nullptr};
 

@@ -15,6 +15,20 @@ bool convert(PyObject* memo, PyObject* value, T& to) {
   if (found) to = static_cast<T>(PyLong_AsLongLong(found.get()));
   return bool(found);
 }
+// Words are nearly always the same few literals, and mean the same in every market.
+template <ContextItem memo, class T>
+bool convert_word(PyObject* context, PyObject* value, T& to) {
+  static PyObject* words[4];
+  static T numbers[4];
+  static unsigned next;
+  for (size_t i = 0; i < std::size(words); ++i)
+    if (words[i] == value) return to = numbers[i], true;
+  if (!convert(item(context, memo), value, to)) return false;
+  size_t at = next++ % std::size(words);
+  numbers[at] = to;
+  Py_XSETREF(words[at], Py_NewRef(value));
+  return true;
+}
 template <class T>
 bool read_positive(PyObject* value, T& to) {
   int overflow;
@@ -48,9 +62,7 @@ inline PyObject* apply_one(PyObject* context, const auto&... command) {
   uint8_t memory[Entry::kHead + Entry::kCommandMax];
   Entry entry(context, memory, sizeof memory);
   entry.add(command...);
-  Held batch(entry.apply()), batches(checked(PyTuple_New(1)));
-  PyTuple_SET_ITEM(batches.get(), 0, batch.release());
-  return result_of(context, batches.get());
+  return result_of(context, Held(entry.apply()).get());
 }
 
 // Arguments: member, symbol, side, qty, price, tif, flags, cl_ord_id.
@@ -60,10 +72,10 @@ inline PyObject* submit(PyObject* context, PyObject* const* args) {
   if (!listing) return decline();
   PyObject* units = item(listing.get(), kUnits);
   NewOrder c{id_at(ids, 0), id_at(ids, 1), id_at(listing.get(), kInstrumentId)};
-  bool is_plain = convert(item(context, kSides), args[2], c.side) &&
+  bool is_plain = convert_word<kSides>(context, args[2], c.side) &&
                   read_amounts(units, args[3], args[4], c) && c.order_qty &&
-                  convert(item(context, kTifs), args[5], c.time_in_force) &&
-                  (args[6] == Py_None || convert(item(context, kFlags), args[6], c.flags)) &&
+                  convert_word<kTifs>(context, args[5], c.time_in_force) &&
+                  (args[6] == Py_None || convert_word<kFlags>(context, args[6], c.flags)) &&
                   (args[7] == Py_None || read_id(args[7], c.cl_ord_id));
   if (!is_plain) return decline();
   c.flags |= static_cast<uint16_t>(id_at(units, kOrderFlags));

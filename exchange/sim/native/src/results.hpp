@@ -76,12 +76,14 @@ inline PyObject* trade_object(PyObject* context, const Trade& t, uint64_t ts_ns)
   return a.pass_to(item(context, kTrade));
 }
 
+// Of one batch or a tuple of them.
 inline PyObject* result_of(PyObject* context, PyObject* batches) {
   Held trades(checked(PyList_New(0)));
   Outcome first;
   size_t commands = 0;
-  for (Py_ssize_t i = 0; i < PyTuple_GET_SIZE(batches); ++i)
-    scan(item(batches, i),
+  bool is_one = PyBytes_Check(batches);
+  for (Py_ssize_t i = 0; i < (is_one ? 1 : PyTuple_GET_SIZE(batches)); ++i)
+    scan(is_one ? batches : item(batches, i),
          [&](uint32_t, Outcome outcome) {
            if (!commands++) first = outcome;
            if (!first.reason) first.reason = outcome.reason;
@@ -89,7 +91,8 @@ inline PyObject* result_of(PyObject* context, PyObject* batches) {
          [&](const Trade& t, uint64_t ts_ns) {
            if (!add(trades.get(), trade_object(context, t, ts_ns))) throw Raised();
          });
-  Held order_id(integer(first.order_id)), reason(by_number(item(context, kReasons), first.reason));
+  Held order_id(integer(first.order_id));
+  Held reason(first.reason ? by_number(item(context, kReasons), first.reason) : checked(PyUnicode_New(0, 0)));
   PyObject* fields[] = {order_id.get(), reason.get(), trades.get(), batches, item(context, kDirectory)};
   return PyObject_Vectorcall(item(context, kResult), fields, std::size(fields), nullptr);
 }

@@ -114,8 +114,13 @@ inline PyObject* factorize(PyObject*, PyObject* const* args) {
   if (view.format == std::string_view("O")) {
     auto at = [&](int32_t row) { return load<PyObject*>(column.at(row)); };
     auto is_text = [&](int32_t row) { return PyUnicode_CheckExact(at(row)); };
+    auto hash_of = [&](int32_t row) {
+      if (!is_text(row)) return uint64_t(at(row));
+      Py_hash_t cached = reinterpret_cast<PyASCIIObject*>(at(row))->hash;
+      return uint64_t(cached != -1 ? cached : PyObject_Hash(at(row)));
+    };
     return assign_codes(
-        size, codes, [&](int32_t row) { return is_text(row) ? uint64_t(PyObject_Hash(at(row))) : uint64_t(at(row)); },
+        size, codes, hash_of,
         [&](int32_t a, int32_t b) {
           return at(a) == at(b) || (is_text(a) && is_text(b) && !PyUnicode_Compare(at(a), at(b)));
         });

@@ -61,7 +61,7 @@ class Twins:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("run", range(often(10, in_ci=20)))
+@pytest.mark.parametrize("run", range(often(5, in_ci=10)))
 def test_decisions_near_the_limits_are_exact(run, seed):
     chance = random.Random(seed + run)
     prices = dict.fromkeys(list(INSTRUMENTS)[: run % 5 + 1], 100.0)

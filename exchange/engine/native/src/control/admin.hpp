@@ -54,6 +54,7 @@ void take_effect(State& s, Emitter& out, const Command& c) {
 }
 
 template <class Command>
+[[gnu::noinline]]
 void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, uint32_t owner,
                std::string_view operator_) {
   if (c.request_id.empty()) {

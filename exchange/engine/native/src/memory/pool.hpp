@@ -22,6 +22,7 @@ class Pool {
     if (free_) {
       Free* again = free_;
       free_ = again->next;
+      if constexpr (sizeof(T) <= 256) prefetch_whole(reinterpret_cast<T*>(free_ ? free_ : again));
       return new (again) T();
     }
     if (fresh_ == end_) [[unlikely]] grow();

@@ -199,6 +199,8 @@ class Names {
     if (uint64_t& first = free_[whole_units(size) / kUnit]) {
       Remembered* again = memory(static_cast<uint32_t>(first));
       first = again->order_id;
+      lockstep::prefetch(memory(static_cast<uint32_t>(first)));
+      lockstep::prefetch(memory(static_cast<uint32_t>(first)) + 1);
       return again;
     }
     if (memories_.end() == memories_.begin()) [[unlikely]]

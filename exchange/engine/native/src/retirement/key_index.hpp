@@ -5,6 +5,7 @@
 // waits long and memory grows evenly.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <memory>
@@ -15,6 +16,7 @@
 #endif
 
 #include "load.hpp"
+#include "memory/pages.hpp"
 
 namespace lockstep {
 
@@ -25,7 +27,7 @@ class KeyIndex {
 
   [[gnu::always_inline]] void prefetch(uint64_t key) const {
     const Table& t = tables_[key >> kShift];
-    lockstep::prefetch(t.buckets.get() + t.home(key));
+    lockstep::prefetch(t.buckets + t.home(key));
   }
   // The first place with this key that `is` accepts; 0 = none.
   template <class Is>
@@ -65,7 +67,7 @@ class KeyIndex {
  private:
   static constexpr int kShift = 54;
   static constexpr uint32_t kSlots = 12, kFull = 10;
-  static uint8_t tag_of(uint64_t key) { return static_cast<uint8_t>(key >> 32 | 1); }
+  static uint8_t tag_of(uint64_t key) { return std::max<uint8_t>(static_cast<uint8_t>(key >> 32), 1); }
 
   struct alignas(64) Bucket {
     uint8_t tags[kSlots];  // 0 = free
@@ -86,7 +88,7 @@ class KeyIndex {
     }
   };
   struct Table {
-    std::unique_ptr<Bucket[]> buckets;
+    Bucket* buckets = nullptr;
     uint32_t size = 0, count = 0;
 
     uint32_t home(uint64_t key) const { return static_cast<uint32_t>((key & UINT32_MAX) * size >> 32); }
@@ -106,7 +108,13 @@ class KeyIndex {
 
   [[gnu::noinline]] void grow(Table& t, size_t no) {
     uint32_t size = t.size ? 2 * t.size : 32 + no % 32;
-    auto old = std::exchange(t.buckets, std::make_unique<Bucket[]>(size));
+    if (!slab_ || used_ + size > slab_->size()) {
+      constexpr size_t page = kHugePage / sizeof(Bucket);
+      slab_ = std::make_shared<Slab>((size_t{16} * size / page + 1) * page);
+      used_ = 0;
+    }
+    auto old_slab = std::exchange(slabs_[no], slab_);
+    Bucket* old = std::exchange(t.buckets, slab_->begin() + std::exchange(used_, used_ + size));
     for (uint32_t at = 0, end = std::exchange(t.size, size); at < end; ++at) {
       if (at + 2 < end)
         for (uint32_t place : old[at + 2].places) lockstep::prefetch(records_ + place);
@@ -117,6 +125,12 @@ class KeyIndex {
 
   const Record* records_;
   std::array<Table, size_t{1} << (64 - kShift)> tables_;
+  // Tables are cut from huge pages: on small ones nearly every search misses the TLB. They grow in
+  // much the same order each time, so a slab empties, and is freed, as a whole.
+  using Slab = ZeroedArray<Bucket>;
+  std::array<std::shared_ptr<Slab>, size_t{1} << (64 - kShift)> slabs_;
+  std::shared_ptr<Slab> slab_;
+  size_t used_ = 0;
 };
 
 }  // namespace lockstep

@@ -128,7 +128,20 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
 // Retires the ids and finished orders that overflow the recent queue.
 [[gnu::noinline]] inline void after_entry(State& s) {
   size_t keep = s.window.id_window.recent, count = earlier(s.recent.size(), keep);
-  if (count) {
+  if (constexpr size_t ahead = 4; count && count <= ahead && keep > 2 * ahead) {
+    // Too few to hide a cache miss behind: fetch for the entries to come.
+    for (size_t left = count; left--; s.recent.pop_front()) {
+      const RecentId &id = s.recent.front(), &soon = s.recent[ahead], &next = s.recent[2 * ahead];
+      prefetch(next.name);
+      prefetch(next.name + 1);
+      NameKey name(soon.name->member_id, soon.name->name());
+      s.names->prefetch(name.hash);
+      s.retired.prefetch(name);
+      if (soon.order) prefetch_whole(soon.order);
+      retire(s, id, NameKey(id.name->member_id, id.name->name()));
+    }
+    s.retired.flush();
+  } else if (count) {
     // A few at a time, in three passes: each fetches the memory that the next one needs.
     constexpr size_t kFew = 32;
     const RecentId* few[kFew];
