@@ -85,9 +85,10 @@ lint: $(STAMP) ## ruff, mypy --strict, buf lint, generated stubs equal proto/, w
 warnings: $(STAMP) ## fail where g++ warns of the native sources, as strict as it can be
 	@command -v g++ >/dev/null || { echo "make warnings: left out, there is no g++"; exit 0; }; \
 	include=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_paths()["include"])'); \
-	printf '%s\n' engine gateway model | xargs -P 2 -I ROOM g++ -std=c++20 -fsyntax-only \
+	printf '%s\n' engine gateway model sim | xargs -P 2 -I ROOM g++ -std=c++20 -fsyntax-only \
 	  -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -isystem "$$include" \
-	  -Iexchange/ROOM/native/src -Iexchange/include exchange/ROOM/native/src/module.cpp
+	  -Iexchange/ROOM/native/src -Iexchange/model/native/src -Iexchange/include \
+	  exchange/ROOM/native/src/module.cpp
 
 ##@ Generate
 .PHONY: proto

@@ -90,7 +90,7 @@ def money(name: str, value: object) -> int:
 def word(name: str, kind: type[IntEnum | IntFlag], value: Any) -> int:
     """The number of an enumeration's member, given by name in any spelling or by number."""
     members = {key.lower(): int(member) for key, member in kind.__members__.items()}
-    if isinstance(value, Integral) and value is not True and int(value) in members.values():
+    if type(value) is not bool and isinstance(value, Integral) and int(value) in members.values():
         return int(value)
     try:
         return members[choose(str(value), members)]

@@ -212,7 +212,7 @@ def _factorize(column: Any) -> tuple[list[Any], Any]:
     column = np.ascontiguousarray(column)
     if native.CALLS is not None:
         codes = np.empty(len(column), np.int32)
-        distinct = column[native.CALLS.factorize(memoryview(column), memoryview(codes))]
+        distinct = column[native.CALLS.factorize(column.data, codes.data)]
     elif column.dtype == object:
         distinct, codes = column, np.arange(len(column))
     else:

@@ -41,7 +41,8 @@ class Log:
         self.recorded: list[bytes] | None = [] if record else None
         self._position = array("Q", (engine.applied_index, engine.now_ns))
         self.submit: Callable[..., Result | None] = lambda *_: None
-        self.cancel = self.replace = self.submit
+        self.cancel: Callable[..., Result | None] = self.submit
+        self.replace: Callable[..., Result | None] = self.submit
         self.read: Callable[[tuple[bytes, ...]], Result] = partial(read_result, names)
         self.apply_rows: Callable[..., bytes] | None = None
         self.context: tuple[Any, ...] | None = None

@@ -64,6 +64,9 @@ def test_an_error_names_the_argument_and_changes_nothing(market, name, values):
     for value in values:
         with pytest.raises(ValueError, match=f"^{name}: "):
             market.submit(**good | {name: value})
+        if name in good:
+            with pytest.raises(ValueError, match=f"^{name}: "):
+                market.submit(*(good | {name: value}).values())
     assert market.snapshot() == before
 
 

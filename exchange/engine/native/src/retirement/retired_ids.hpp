@@ -63,8 +63,9 @@ class RetiredIds {
     auto place = static_cast<uint32_t>(q.tail * kChunk + q.end++ % kChunk);
     if (is_released) q.released = q.end;
     lockstep::prefetch(records_ + place + 8);
-    records_[place] = {r.key, r.ref, r.outcome, r.ord_status, r.is_aged, r.is_day_trade,
-                       r.ord_status ? r.instrument_id : r.reason, r.fingerprint};
+    records_[place] = {r.key, r.ref & ~0ull >> 18, r.outcome & 15u, r.ord_status & 15u,
+                       r.is_aged & 1u, r.is_day_trade & 1u,
+                       (r.ord_status ? r.instrument_id : r.reason) & 0xFFFFFFu, r.fingerprint};
     ++size_;
     if (r.ord_status) by_order_.put(r.ref, place, member_id);
     index_.prefetch(r.key);
@@ -140,7 +141,7 @@ class RetiredIds {
   static constexpr size_t kChunk = 256, kAhead = 16;
   struct Run {
     uint64_t second : 48, count : 16;
-    Run(uint64_t when, uint64_t records) : second(when), count(records) {}
+    Run(uint64_t when, uint64_t records) : second(when & ~0ull >> 16), count(records & 0xFFFF) {}
   };
   struct Chunk {
     uint64_t position;  // of its first record in the queue
