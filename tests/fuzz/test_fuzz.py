@@ -71,8 +71,8 @@ def test_a_difference_is_found_and_made_short() -> None:
     steps = shorten(run.steps, lambda some: bool(difference_of(some, mistaken)))
     assert difference_of(steps, mistaken)
     assert difference_of(steps) == ""
-    # Two members, an instrument, an open market, and two orders that meet.
-    assert len(steps) <= 8, "\n".join(told(steps))
+    # An instrument, an open market and two orders that meet. Members stay for their ids.
+    assert sum("CreateMember" not in line for line in told(steps)) == 4, "\n".join(told(steps))
     assert sum("NewOrder" in line for line in told(steps)) == 2
 
 

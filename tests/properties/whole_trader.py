@@ -154,7 +154,7 @@ class WholeTrader:
             return self._in_order()
         kind = self.chance.choice([kind for kind in K if kind not in _OF_MEMBERS | NOT_DRAWN])
         row = _OPERATORS.get(kind)
-        return [row(self) if row else self._any(kind)]
+        return [row(self) if row else self._any(COMMANDS[kind])]
 
     def _member_command(self) -> c.Command:
         command = self._orders.command(self._venue.ts_ns)
@@ -226,22 +226,19 @@ class WholeTrader:
                 found.append(c.SetPhase(number, Phase.CONTINUOUS.value, *self.tail()))
         return [*found, c.OpenSession(0, *self.tail())]
 
-    def _any(self, kind: K) -> c.Command:
-        layout = COMMANDS[kind]
-        small = {"id": self.name(), "name": "olga", "text": "drill"}
+    def _any(self, layout):
+        small = {"id": self.name(), "name": "olga", "text": "drill", "blob": b"value"}
         nested = iter(layout.nested)
         values = []
         for _, field in layout.pairs:
             if field == "record":
-                row = next(nested)
-                values.append(row.record(*[small.get(k, self.number(0, 3)) for _, k in row.pairs]))
+                values.append(self._any(next(nested)))
             elif field == "list":
                 next(nested)
                 values.append(())
             else:
                 values.append(small.get(field, self.number(0, 3)))
-        found: c.Command = layout.record(*values)
-        return found
+        return layout.record(*values)
 
     def instrument(self, number: int) -> Instrument:
         """A change of one of the instruments, mostly a small one."""

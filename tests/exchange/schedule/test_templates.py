@@ -187,6 +187,7 @@ def test_the_breaker_knows_the_close_of_the_day(moment: str, *, halts: bool) -> 
     venue.ts_ns = plan.steps[0].ts_ns - 1
     rules = msgspec.structs.replace(default_rules(1), breaker_scope=BreakerScope.MARKET.value)
     venue.send(SetTradingRules(rules, "r", "op"), SetSchedule(1, 0, plan.steps, "s", "op"))
+    venue.send(SetDayEnds(tuple(DayEnd(ns) for ns in plan.day_ends_ns), "d", "op"))
     while (due_ns := venue.engine.next_timer_ns()) is not None and due_ns <= at_ns:
         venue.ts_ns = due_ns
         venue.records()
