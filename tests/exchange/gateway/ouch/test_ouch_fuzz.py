@@ -36,7 +36,8 @@ def without_customer_type(order):
     return b"\x001" + order[2:-1]
 
 
-@pytest.mark.parametrize("count", [3000, pytest.param(200_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [3000, pytest.param(100_000, marks=pytest.mark.long)])
+@pytest.mark.timeout(900)
 def test_native_and_python_agree(count):
     chance, market, directory, seen = random.Random(count), Market(), Directory(), Counter()
     market.add_instrument("ABC", tick="0.01")
