@@ -26,7 +26,7 @@ from exchange.services.web.app import application
 from exchange.services.web.binance.endpoints import ENDPOINTS
 from exchange.services.web.http.routing import BODY_METHODS, PREFIX, ROUTES
 from exchange.services.web.streaming.protocol import CHANNELS
-from tests.service_rig import refusal, venue
+from tests.service_rig import eventually, refusal, venue
 from tests.web_rig import web_venue
 
 MODULES = [one.name for one in pkgutil.iter_modules(v1.__path__) if one.name.endswith("_pb2")]
@@ -113,6 +113,7 @@ async def test_every_role_on_every_rpc(tmp_path):
     names = [name for name in service_names() if load_service(name).default]
     node, tried = {"limits": LimitsConfig(stranger_rate=0)}, set()
     async with venue(tmp_path, *names, secure=True, node=node) as v:
+        await eventually(lambda: all(v.context(name).state == "running" for name in names))
         tokens = await callers(v) | {"service/": "root-token", "trader/": "alice-token"}
         ports = [to for name, to in v.endpoints.items() if name.endswith("-grpc")]
         channels = [v.admin.redirected([to]).line.channel for to in (v.endpoint, *ports)]
