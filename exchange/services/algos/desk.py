@@ -33,6 +33,8 @@ from exchange.services.runtime import Context, Principal
 
 PARENTS = "algos.parents"
 FINISHED_KEPT = 2000
+STEPS_AT_ONCE = 24
+"""Under load, parents queue before they read the market, so slices merge instead of going stale."""
 WITHDRAWAL_S = 3.0
 AWAY_SELL_TICKS_MIN = 10
 """Nearer to the lowest price, the stop that reserves an away sale could trigger."""
@@ -72,6 +74,7 @@ class Desk:
         self._finished: deque[str] = deque()
         self._marking_until: dict[int, float] = {}
         self._watcher: asyncio.Task[None] | None = None
+        self._turns = asyncio.Semaphore(STEPS_AT_ONCE)
         self._caught_up = asyncio.Event()
         found = [
             Job(msgspec.json.decode(row.value, type=Ticket), row.version)
@@ -128,15 +131,16 @@ class Desk:
         while not parent.is_done:
             job.wake.clear()
             children = []
-            if time.time_ns() >= parent.next_ns:
-                view = await self._view(job)
-                if seen:
-                    parent.market_qty += feed.qty - seen[0]
-                    parent.market_value += feed.value - seen[1]
-                seen = (feed.qty, feed.value) if seen or view.books else None
-                children = parent.step(time.time_ns(), view)
-            if parent.revision != job.stored_revision:
-                await self._store(job)
+            async with self._turns:
+                if time.time_ns() >= parent.next_ns:
+                    view = await self._view(job)
+                    if seen:
+                        parent.market_qty += feed.qty - seen[0]
+                        parent.market_value += feed.value - seen[1]
+                    seen = (feed.qty, feed.value) if seen or view.books else None
+                    children = parent.step(time.time_ns(), view)
+                if parent.revision != job.stored_revision:
+                    await self._store(job)
             for child in children:
                 self._ctx.spawn(self._work(job, child, is_new=True))
             with suppress(TimeoutError):
@@ -149,6 +153,7 @@ class Desk:
     async def _view(self, job: Job) -> View:
         """A view that already shows the parent's own fills."""
         ticket, after = job.ticket, None
+        view = View(self.instrument(ticket))
         while after != job.changed_at:
             after = job.changed_at
             view = await self.markets.view(self.instrument(ticket), ticket.owner.member, after)
@@ -225,7 +230,7 @@ class Desk:
         ).seq
         while True:
             try:
-                async for page in self._ctx.events(after, kinds=kinds):
+                async for page in self._ctx.events(after, kinds=kinds, linger_ms=100):
                     for batch in page.batches:
                         for record in batch.events:
                             self._on_event(batch.head.last_seq, record.event)

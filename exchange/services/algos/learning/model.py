@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,7 +22,8 @@ WEIGHTS = HIDDEN * FEATURES + HIDDEN + FEATURES + 1
 _SIDES = np.array([[1, 1, 1, 1, 1], [-1, -1, -1, 1, 1]])
 
 
-class Model(NamedTuple):
+@dataclass(frozen=True)
+class Model:
     """A linear term plus one tanh layer. The ask is the bid of the mirrored market."""
 
     weights: NDArray[Any]

@@ -45,7 +45,8 @@ async def persist(ctx: Context[Config], what: str, attempt: Callable[[], Awaitab
         except VENUE_ERRORS as error:
             if getattr(error, "reason", "") in {"LEASE_LOST", "VERSION_MISMATCH"}:
                 raise
-            ctx.alarm(what, f"retrying: {str(error) or 'no answer'}")
+            if what not in ctx.alarms:
+                ctx.alarm(what, f"retrying: {str(error) or 'no answer'}")
         pause_s = min(pause_s + POLL_S, 2)
         await asyncio.sleep(pause_s)
 
@@ -90,7 +91,8 @@ class Broker:
                     break
             last_trade = feed.seq
             status = partial(self._home.status, self._instrument, child)
-            outcome = await persist(self._ctx, "order status", status) or _missing(child)
+            found = await persist(self._ctx, "order status", status)
+            outcome = found or _missing(child)
 
     async def _enter(self, venue: Connector, child: Child, *, is_new: bool) -> Outcome:
         refusal = ""

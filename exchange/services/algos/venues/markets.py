@@ -120,6 +120,7 @@ class Markets:
 
     async def _count_trades(self, symbol: str, feed: Feed) -> None:
         is_idle = feed.view is None or time.monotonic() - feed.ready_at > IDLE_S
+        trades = []
         for limit in (8, 128, 2048, 32_768):
             trades = await self._ctx.client.list_trades(symbol, limit=limit)
             if is_idle or len(trades) < limit or trades[-1].seq <= feed.seq:
