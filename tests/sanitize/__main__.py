@@ -26,6 +26,10 @@ TESTS = (
     "tests/exchange/gateway/native",
     "tests/exchange/model/test_event_scan.py",
     "tests/exchange/model/test_packed_batch.py",
+    "tests/exchange/model/test_event_columns.py",
+    "tests/exchange/feeds/test_order_queues.py",
+    "tests/exchange/gateway/ouch/test_ouch_fuzz.py",
+    "tests/exchange/sim/test_market.py",
     "tests/golden/test_golden_session.py",
 )
 LEFT_OUT = ("tests/exchange/engine/native/test_layouts.py",)
@@ -46,7 +50,13 @@ def main(arguments: list[str]) -> int:
     build()
     print(f"built in {TREE}: {time.monotonic() - began:.0f} s", flush=True)
     began = time.monotonic()
-    chosen = arguments or [*TESTS, *(f"--deselect={name}" for name in LEFT_OUT)]
+    chosen = arguments or [
+        "-n2",
+        "-m",
+        "slow or not slow",
+        *TESTS,
+        *(f"--deselect={name}" for name in LEFT_OUT),
+    ]
     status = run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *chosen], compiler
     )
@@ -91,6 +101,7 @@ def run(command: list[str], compiler: str) -> int:
         "ASAN_OPTIONS": "detect_leaks=0:abort_on_error=1:handle_abort=1",
         "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
         "PYTHONPATH": ".",
+        "CI": "",  # the short form of each random test; CI runs the long one without sanitizers
         "LOCKSTEP_FUZZ_COMMANDS": os.environ.get("LOCKSTEP_FUZZ_COMMANDS", COMMANDS),
     }
     return subprocess.run(command, cwd=TREE, env=os.environ | settings, check=False).returncode

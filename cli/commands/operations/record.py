@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 import click
@@ -73,7 +74,7 @@ def put(app: App, /, namespace: str, name: str, value: str, **options: Any) -> N
     Example:
       exctl record put desk notice/1 "Early close today" --if-version 0
     """
-    data = click.get_binary_stream("stdin").read() if value == "-" else value.encode()
+    data = sys.stdin.buffer.read() if value == "-" else value.encode()
     told = {"version": app.run(lambda client: client.put_record(namespace, name, data, **options))}
     app.output.record(told, told)
 

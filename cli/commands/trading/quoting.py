@@ -44,9 +44,8 @@ def mass_quote(app: App, /, words: tuple[str, ...], member: str | None, **named:
     results = app.run(lambda client: client.mass_quote(quotes, **named), member=member).results
     reports = [report for result in results for report in result.reports]
     app.output.rows("reports", reports, report_columns(scales))
-    rejected = [
-        row for row in [*reports, *(one.mass_cancel_report for one in results)] if row.reject_reason
-    ]
+    answers: list[Any] = [*reports, *(one.mass_cancel_report for one in results)]
+    rejected = [row for row in answers if row.reject_reason]
     for row in rejected:
         warn(f"{row.cl_ord_id}: {row.text}")
     sys.exit(exit_codes.REFUSED if rejected else exit_codes.OK)

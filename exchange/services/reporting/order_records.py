@@ -17,7 +17,7 @@ from exchange.services.reporting.job import ORDER_EVENTS, Job
 if TYPE_CHECKING:
     from exchange.services.history.archive import Archive
 
-_CODES = {
+_CODES: dict[type, str] = {
     e.Accepted: "NEWO",
     e.Rejected: "REMO",
     e.Replaced: "REME",
