@@ -12,9 +12,11 @@ import pytest
 from exchange.config.node_config import (
     AuthConfig,
     ClockConfig,
+    CpuConfig,
     EncryptionConfig,
     LimitsConfig,
     NodeConfig,
+    OuchConfig,
     RetentionConfig,
     SnapshotConfig,
     TlsConfig,
@@ -60,6 +62,10 @@ connection_calls = 60
 stranger_rate = 0
 member_rate = 70
 memory_bytes = 1024
+[ouch]
+connections = 9
+[cpu]
+busy_poll_us = 8
 [clock]
 source = "ptp"
 [snapshots]
@@ -97,6 +103,8 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         limits=LimitsConfig(
             100, 200_000, 300, 400_000, 500_000, 60, 7, 0, 9000, 800, 60, 0, 70, 1024
         ),
+        ouch=OuchConfig(connections=9),
+        cpu=CpuConfig(busy_poll_us=8),
         clock=ClockConfig("ptp"),
         snapshots=SnapshotConfig(5, 2),
         retention=RetentionConfig(30, 6_000_000),
