@@ -66,7 +66,7 @@ def report(app: App) -> None:
 @click.option("--exempt-cancels/--delay-cancels", default=None, help="Let cancels skip the delay.")
 @click.option("--batch-window-us", type=MICROSECONDS, help="Longest random window; 0 = off.")
 @with_app
-def set_fairness(app: App, speed_bump: bool | None, **settings: int | None) -> None:
+def set_fairness(app: App, /, speed_bump: bool | None, **settings: int | None) -> None:
     """Change the delays for all members and protocols. Other settings stay.
 
     \b

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
+from typing import Any
 
 from exchange.feeds.directory import Directory
 from exchange.feeds.soupbintcp import SEQUENCED
@@ -31,7 +32,8 @@ _REPRICED = frozenset(one for one in CancelReason if one.name.endswith("PRICED")
 _REDUCTION = re.compile(r"[CM][0-9a-f]{8}")
 _Execution = e.Trade | TradeBusted | TradeCorrected
 _Change = e.Accepted | e.Rejected | e.Canceled | e.Expired | e.Replaced | e.Restated
-Report = tuple[bytes, bytes, *tuple[bytes | int, ...]]
+Report = tuple[Any, ...]
+"""Message type, token and the other fields."""
 
 
 class Reports:

@@ -51,10 +51,11 @@ class LatencyServicer:
             for member_id, delays in list(core.latencies.members.items())
             if (member := core.directory.member(member_id))
         )
+        rows.sort(key=lambda row: row.name)
         response = pb.GetFairnessResponse(
             header=response_header(core),
             settings=asdict(fairness_of(core.directory.records)),
-            members=sorted(rows, key=lambda row: row.name),
+            members=rows,
         )
         response.start_time.FromNanoseconds(core.latencies.members_since_ns)
         return response
