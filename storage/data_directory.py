@@ -1,6 +1,6 @@
 """The data directory of one node: identity, lock, layout, and the stores in it.
 
-Room: finds out whether a directory is ours and free, and opens everything in it in a safe order.
+Finds out whether a directory is ours and free, and opens everything in it in a safe order.
 
     DIR/LOCKSTEP       marker: format version, cluster id (storage.marker)
     DIR/lock           pid and flock of the process that has it open (storage.lock)
@@ -12,9 +12,9 @@ Room: finds out whether a directory is ours and free, and opens everything in it
     DIR/keyring        wrapped data keys, if it is encrypted (storage.encryption)
     DIR/ballast        room for the start after a full disk (storage.disk_room)
 
-Order of making one: `LOCKSTEP.creating`, then the environments, then the rename to `LOCKSTEP`.
-So a marker means that everything was made, and whatever is missing later was lost, not never there.
-A directory where only `LOCKSTEP.creating` stands was cut off before its first use: it is made anew.
+Order of making one: `LOCKSTEP.creating`, then the environments, then the rename to `LOCKSTEP`. So a
+marker means that everything was made, and whatever is missing later was lost, not never there. A
+directory where only `LOCKSTEP.creating` stands was cut off before its first use: it is made again.
 """
 
 from __future__ import annotations

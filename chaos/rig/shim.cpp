@@ -1,6 +1,6 @@
 // A bad disk and a wrong clock for one process, put between it and the C library (LD_PRELOAD).
 //
-// Room: the calls that write to files and flush them, and those that read the wall clock. What they
+// The calls that write to files and flush them, and those that read the wall clock. What they
 // do is said by a page of shared memory that chaos/rig/shim.py writes (LOCKSTEP_SHIM_CONTROL), read anew
 // at each call. Only files below LOCKSTEP_SHIM_UNDER are touched: sockets, pipes and what others keep
 // elsewhere go through untouched, and with a page of zeros everything does.
