@@ -57,11 +57,7 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
             raise FieldError({"currency": f"must be the underlying's, {underlying.currency}"})
     check(lambda: instrument_of(new, _DIRECTORY), entry)
     if old is None:
-        values = dump(new, Scale.of(new), only=entry)
-        stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
-        del values["symbol"]
-        send = partial(changes.client.create_instrument, new)
-        changes.create(stage, "instrument", symbol, values, send)
+        _create(changes, new, entry)
     else:
         _update(changes, old, new)
     if new.status != InstrumentStatus.RETIRED.value:
@@ -109,6 +105,19 @@ def _complete(new: pb.Instrument, entry: Values) -> None:
         new.max_order_qty = LARGE_QTY_MAX
     if "contract_multiplier" not in entry:
         new.contract_multiplier = new.bond.face_value // 100 or 1
+
+
+def _create(changes: Changes, new: pb.Instrument, entry: Values) -> None:
+    """List an instrument. One that the file has as retired is listed first and retired last."""
+    is_retired = new.status == InstrumentStatus.RETIRED.value
+    listed = merged(new, {"status": "active"}) if is_retired else new
+    values = dump(listed, Scale.of(new), only=entry)
+    stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
+    del values["symbol"]
+    send = partial(changes.client.create_instrument, listed)
+    changes.create(stage, "instrument", new.symbol, values, send)
+    if is_retired:
+        _update(changes, listed, new)
 
 
 def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:

@@ -160,8 +160,11 @@ def _apply(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
         if dry_run or not items:
             warn(f"{len(items)} changes, not applied (dry run)" if items else "no changes")
             return
+        new = {c.name for c in items if c.kind == "instrument" and c.before is None}
         ending = [
-            c.name for c in items if c.stage is Stage.RETIRE or c.after.get("is_open") is False
+            c.name
+            for c in items
+            if c.name not in new and (c.stage is Stage.RETIRE or c.after.get("is_open") is False)
         ]
         if ending:
             impact = (

@@ -62,6 +62,7 @@ def test_the_equity_template_is_funded_once_and_limited(exctl):
 
 def test_an_export_rebuilds_the_venue(exctl, tmp_path):
     apply(exctl, EVERYTHING)
+    apply(exctl, 'instruments = [{symbol = "GONE", tick_size = 1, status = "retired"}]')
     text = exctl("export").stdout
     [listed] = [row for row in tomllib.loads(text)["instruments"] if row["symbol"] == "ALL"]
     assert (listed["lot_size"], listed["max_order_notional"]) == ("0.1", 10**6)
