@@ -108,6 +108,7 @@ def test_the_chart_runs_every_default_service_but_multicast():
     deployed = {name for group in groups.values() for name in group["run"]}
 
     assert set(choose_services(())[0]) - deployed == {"itch"}
+    assert f"lockstep-{{{','.join(groups)}}}" in (ROOT / "docs/deployment.md").read_text()
 
 
 def lay_out_pods(folder, keys):
