@@ -136,6 +136,8 @@ class Comparison:
                 case e.TermsChanged(order=o, terms=terms):
                     if place != 1 or not isinstance(events[0], e.Accepted | e.Replaced):
                         effects.append(("moved", o.order_id, terms.stop_price))
+                case e.Requeued():
+                    pass  # queue priority shows in the trades that follow
                 case _:
                     assert isinstance(
                         event,

@@ -19,7 +19,7 @@ import time
 from pathlib import Path
 
 TREE = Path("build/sanitize")
-COPIED = ("chaos", "cli", "exchange", "replication", "storage", "tests")
+COPIED = ("chaos", "cli", "docs", "exchange", "replication", "storage", "tests")
 SINGLE = ("pyproject.toml", "setup.py", "README.md", "LICENSE")
 TESTS = (
     "tests/exchange/engine/native",

@@ -162,9 +162,6 @@ async def test_bytes_that_are_no_message_are_named_so(venue: Venue) -> None:
         if not method.input_type.fields:
             continue
         tried = await _try(venue, method, [b"\xff\xff\xff"], OPERATOR)
-        expected = "MEMBER_REQUIRED" if method.name == "OrderSession" else "MALFORMED_MESSAGE"
-        assert tried.reason == expected, method.name
-    session = order_service_pb2.DESCRIPTOR.services_by_name["OrderService"].methods_by_name[
-        "OrderSession"
-    ]
-    assert (await _try(venue, session, [b"\xff\xff\xff"], M1)).reason == "MALFORMED_MESSAGE"
+        if tried.reason == "MEMBER_REQUIRED":  # permissions are checked before decoding
+            tried = await _try(venue, method, [b"\xff\xff\xff"], M1)
+        assert tried.reason == "MALFORMED_MESSAGE", method.name

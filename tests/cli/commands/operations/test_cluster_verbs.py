@@ -200,7 +200,7 @@ def test_no_second_market_is_begun_while_a_primary_takes_orders(
 def test_a_dr_node_that_does_not_answer_is_not_promoted(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(dr, "_dr_endpoint", lambda _: GONE)
+    monkeypatch.setattr(dr, "_dr_endpoint", lambda *_: GONE)
     assert "NOT_REACHED" in exctl(running, "dr", "promote", "--reason", "fire", code=3).stderr
 
 
