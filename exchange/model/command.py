@@ -23,6 +23,7 @@ from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.retirement import RetirementCommand
 from exchange.model.risk_command import RiskCommand
 from exchange.model.rules_version import ActivateRules
+from exchange.model.shard_transfer import ShardCommand
 from exchange.model.terms import ChangedTerms, OrderTerms
 from exchange.model.transfer import SetWithdrawalHold, Transfer
 
@@ -83,6 +84,8 @@ class CommandKind(IntEnum):
     TRANSFER = 102
     SET_WITHDRAWAL_HOLD = 103
     SET_QUOTE_PROTECTION = 104
+    SET_SHARD_NUMBER = 110
+    MOVE_FUNDS = 111
 
     ACTIVATE_RULES = 90
     SET_ID_WINDOW = 91
@@ -398,4 +401,5 @@ Command = (
     | Transfer
     | SetWithdrawalHold
     | SetQuoteProtection
+    | ShardCommand
 )

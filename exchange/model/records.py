@@ -16,6 +16,7 @@ from exchange.model import corporate_action as ca
 from exchange.model import dark as d
 from exchange.model import event as e
 from exchange.model import retirement as rt
+from exchange.model import shard_transfer as st
 from exchange.model.command import CommandKind as C
 from exchange.model.event import EventKind as E
 from exchange.model.instrument import Account, BondTerms, Instrument, Member, OptionTerms, TickBand
@@ -206,6 +207,12 @@ COMMANDS[C.REPLACE_ORDER_WITH_TERMS] = Layout(
     "replace record, terms record",
     COMMANDS[C.REPLACE_ORDER],
     CHANGED_TERMS,
+)
+COMMANDS[C.SET_SHARD_NUMBER] = Layout(st.SetShardNumber, "number u32, request_id id, operator name")
+COMMANDS[C.MOVE_FUNDS] = Layout(
+    st.MoveFunds,
+    f"account_id u32, amount i256, write record, currency name, {_PER_CLASS}",
+    COMMANDS[C.PUT_RECORD],
 )
 
 _CLOSING_QTY_BYTES = 8

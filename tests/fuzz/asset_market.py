@@ -15,6 +15,7 @@ from exchange.model.instrument import BondTerms, OptionTerms, TickBand, mask_of
 from exchange.model.quote_protection import QuoteProtection, SetQuoteProtection
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.risk import AccountLimits, FeeSchedule
+from exchange.model.shard_transfer import MoveFunds
 from exchange.model.terms import ChangedTerms, OrderTerms
 from exchange.model.trading_rules import DayEnd, default_rules
 from exchange.model.transfer import SetWithdrawalHold, Transfer, TransferLeg, WithdrawalHold
@@ -250,6 +251,9 @@ class AssetMarket:
             rc.CorrectTrade(self.trades, self.price(), 0, *by, "why"),
             PutRecord(*record, self.pick(b"", b"\xff"), self.pick("same", by[0]), "op"),
             DeleteRecord(*record, *by),
+            MoveFunds(
+                account, self.pick(amount, -amount, 0), PutRecord(*record, b"", *by), asset, *by, ""
+            ),
         )
 
     def control(self):

@@ -18,6 +18,7 @@ from exchange.model.event import SessionChanged, Trade
 from exchange.model.event_scan import kinds_of
 from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdWindow, TradesRetired
 from exchange.model.risk_command import BustTrade
+from exchange.model.shard_transfer import SetShardNumber
 from exchange.model.terms import NO_TERMS
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
@@ -119,7 +120,8 @@ class AssetCourse(Course):
         self._assets = AssetMarket(self._chance, lambda: twins.native)
 
     def opening(self) -> list[Step]:
-        return [Entry(START_NS, tuple(map(encode_command, self._assets.opening())))]
+        number = SetShardNumber(self._chance.choice((0, 31)), "shard", "op")
+        return [Entry(START_NS, tuple(map(encode_command, [number, *self._assets.opening()])))]
 
     def entry(self) -> Entry:
         self._assets.trades = self._market.desk.trades

@@ -50,7 +50,9 @@ FUTURE = msgspec.structs.replace(ABC, symbol="FUT", asset_class=AssetClass.FUTUR
 WHOLE_WORLD = (*SMALL_WORLD, FUTURE)
 """The small world and a future in another currency: instruments 1 to 3."""
 
-NOT_DRAWN = frozenset({K.SET_ID_WINDOW, K.RECALL_TRADE, K.RECALL_ORDER})
+NOT_DRAWN = frozenset(
+    {K.SET_ID_WINDOW, K.RECALL_TRADE, K.RECALL_ORDER, *(k for k in K if k >= K.SET_SHARD_NUMBER)}
+)
 """The judge needs every order of the day in the engine; `tests/fuzz` draws these."""
 
 _OF_MEMBERS = frozenset(

@@ -23,6 +23,7 @@ from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
 from exchange.model.records import COMMANDS, EVENTS
 from exchange.model.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
 from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, rules_needed
+from exchange.model.shard_transfer import ID_BITS, SHARDS_MAX
 from exchange.model.trade_record import DARK_TRADE
 from exchange.model.transfer import LEGS_MAX
 
@@ -83,6 +84,8 @@ _CONSTANTS = {
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
     "kLegsMax": LEGS_MAX,
+    "kIdBits": ID_BITS,
+    "kShardsMax": SHARDS_MAX,
 }
 _FREQUENT = frozenset({"NewOrder", "CancelOrder", "ReplaceOrder"})
 """Records whose reading stands in line."""

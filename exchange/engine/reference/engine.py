@@ -79,6 +79,7 @@ from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.shards.funds import FUNDS_RULES
 from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.engine.reference.state import State
 from exchange.engine.retirement_views import RetiredId, Usage
@@ -151,6 +152,7 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **RECORD_RULES,
     **TRANSFER_RULES,
     **QUOTE_RULES,
+    **FUNDS_RULES,
 }
 
 

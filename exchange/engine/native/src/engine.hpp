@@ -24,6 +24,7 @@
 #include "accounts/split.hpp"
 #include "accounts/transfer.hpp"
 #include "control/record_store.hpp"
+#include "shards/funds.hpp"
 
 namespace lockstep {
 

@@ -84,13 +84,13 @@ class Queries {
     }
   }
   void retired_id(uint32_t member_id, std::string_view name) {
-    if (const PackedId* record = s_.retired.find({member_id, name})) row(record->row());
+    if (const PackedId* record = s_.retired.find({member_id, name})) row(record->row(s_.retired.id_base));
   }
   void retired_orders(uint32_t member_id, uint32_t instrument_id, uint64_t after, int64_t limit) {
     if (limit <= 0) return;
     s_.retired.each_order(member_id, after, [&](const PackedId& r) {
-      if (r.ref == after || (instrument_id && r.instrument_id != instrument_id)) return true;
-      row(r.row());
+      if (s_.retired.id_base + r.ref == after || (instrument_id && r.instrument_id != instrument_id)) return true;
+      row(r.row(s_.retired.id_base));
       return --limit > 0;
     });
   }

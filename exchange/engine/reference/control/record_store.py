@@ -36,15 +36,27 @@ def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -
     elif is_retry:
         verdict = Verdict() if record.value == command.value else refuse(R.DUPLICATE_REQUEST_ID)
     else:
-        verdict = _judge_put(state, command)
+        verdict = judge_put(state, command)
     if verdict.reason:
         out.emit(AdminRejected(origin.kind, 0, verdict.reason, *request, verdict.detail))
         return
     out.emit(AdminAccepted(origin.kind, int(is_retry), 0, *request))
-    if not is_retry:
-        record = _written(state, out, command, command.value)
-        store_record(state, record)
+    if is_retry:
+        out.emit(RecordChanged(0, record))
+    else:
+        write_record(state, out, command)
+
+
+def write_record(state: State, out: Emitter, command: PutRecord) -> None:
+    """Store and publish a record that `judge_put` permits."""
+    record = _written(state, out, command, command.value)
+    store_record(state, record)
     out.emit(RecordChanged(0, record))
+
+
+def next_version(state: State, out: Emitter) -> int:
+    """The version of a record that is written now."""
+    return state.next_event_seq + len(out.records)
 
 
 def store_record(state: State, record: StoredRecord) -> None:
@@ -68,7 +80,7 @@ def _size(record: StoredRecord | PutRecord | None) -> int:
 def _written(
     state: State, out: Emitter, command: PutRecord | DeleteRecord, value: bytes
 ) -> StoredRecord:
-    version = state.next_event_seq + len(out.records)
+    version = next_version(state, out)
     request = (command.request_id, command.operator)
     return StoredRecord(version, state.now_ns, command.namespace, command.key, value, *request)
 
@@ -80,7 +92,8 @@ def _judge_version(record: StoredRecord | None, expected: int) -> Verdict:
     return refuse(R.VERSION_MISMATCH, f"expected {expected}, found {version}")
 
 
-def _judge_put(state: State, command: PutRecord) -> Verdict:
+def judge_put(state: State, command: PutRecord) -> Verdict:
+    """Whether a record may be written: its name, the limits and its version."""
     if not NAME_PATTERN.fullmatch(command.namespace):
         return refuse(R.INVALID_NAME, "namespace")
     if not command.key:
@@ -100,9 +113,10 @@ def _judge_delete(state: State, command: DeleteRecord) -> Verdict:
     return _judge_version(record, command.expected_version)
 
 
-def _delete(state: State, out: Emitter, command: DeleteRecord) -> None:
+def delete_record(state: State, out: Emitter, command: DeleteRecord) -> None:
+    """Delete a record that exists."""
     state.record_bytes -= _size(state.records.pop((command.namespace, command.key)))
     out.emit(RecordChanged(1, _written(state, out, command, b"")))
 
 
-RECORD_RULES: dict[type, AdminRule] = {DeleteRecord: AdminRule(_judge_delete, _delete)}
+RECORD_RULES: dict[type, AdminRule] = {DeleteRecord: AdminRule(_judge_delete, delete_record)}

@@ -47,7 +47,7 @@ template <class Command>
 void take_effect(State& s, Emitter& out, const Command& c) {
   constexpr bool tells = is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex,
                                    CreateMember, CreateAccount, SetAccountLimits, DeleteRecord,
-                                   Transfer, SetWithdrawalHold, SetQuoteProtection>;
+                                   Transfer, SetWithdrawalHold, SetQuoteProtection, MoveFunds>;
   if (!tells) s.stakes.forget();
   effect(s, out, c);
   if (!tells) s.stakes.forget();

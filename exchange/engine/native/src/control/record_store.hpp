@@ -19,10 +19,8 @@ inline Verdict judge_version(uint64_t version, int64_t expected) {
                 "expected " + std::to_string(expected) + ", found " + std::to_string(version));
 }
 
-inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<StoredRecord>& record) {
-  if (c.request_id.empty()) return refuse(R::INVALID_REQUEST_ID_);
-  if (record && record->request_id == c.request_id)
-    return record->value == c.value ? permit() : refuse(R::DUPLICATE_REQUEST_ID_);
+inline Verdict judge_write(State& s, const PutRecord& c) {
+  auto record = s.records.find(c.namespace_, c.key);
   if (!is_name(c.namespace_)) return refuse(R::INVALID_NAME_, "namespace");
   if (c.key.empty()) return refuse(R::INVALID_FIELD_, "key");
   if (!record && s.records.size() >= kRecordsMax)
@@ -33,6 +31,19 @@ inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<Store
   return judge_version(record ? record->version : 0, c.expected_version);
 }
 
+inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<StoredRecord>& record) {
+  if (c.request_id.empty()) return refuse(R::INVALID_REQUEST_ID_);
+  if (record && record->request_id == c.request_id)
+    return record->value == c.value ? permit() : refuse(R::DUPLICATE_REQUEST_ID_);
+  return judge_write(s, c);
+}
+
+inline void store_record(State& s, Emitter& out, const PutRecord& c) {
+  StoredRecord record = written(s, out, c, c.value);
+  s.records.put(record);
+  out.emit(RecordChanged{0, record});
+}
+
 [[gnu::noinline]] inline void write_record(State& s, Emitter& out, const PutRecord& c, uint8_t kind) {
   auto record = s.records.find(c.namespace_, c.key);
   if (Verdict v = judge_put(s, c, record); v.reason)
@@ -40,11 +51,8 @@ inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<Store
                                   c.operator_, v.detail});
   bool is_retry = record && record->request_id == c.request_id;
   out.emit(AdminAccepted{kind, is_retry, 0, c.request_id, c.operator_});
-  if (!is_retry) {
-    record = written(s, out, c, c.value);
-    s.records.put(*record);
-  }
-  out.emit(RecordChanged{0, *record});
+  if (is_retry) return out.emit(RecordChanged{0, *record});
+  store_record(s, out, c);
 }
 
 inline Verdict judge(State& s, const DeleteRecord& c) {

@@ -32,7 +32,7 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
   } else if (const PackedId* last = c.order_id ? s.retired.order(c.member_id, c.order_id)
                                                : s.retired.find({c.member_id, c.orig_cl_ord_id});
              last && last->ord_status) {
-    about(last->ref, *last);
+    about(last->full_ref(s.retired.id_base), *last);
     if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
   }
   remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id,

@@ -42,7 +42,7 @@ template <class Command>
     e.outcome = record->outcome;
     e.reason = record->reason();
     if (e.outcome != EventKind::REJECTED_)
-      e.order.order_id = record->ref;
+      e.order.order_id = record->full_ref(s.retired.id_base);
     else if constexpr (std::is_same_v<Command, NewOrder>)
       e.order = rejected_state(c, origin);
     else

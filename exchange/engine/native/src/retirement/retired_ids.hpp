@@ -12,7 +12,8 @@
 
 namespace lockstep {
 
-// A RetiredId. The last id of an order has no reason, and only that id has an instrument.
+// A RetiredId. The last id of an order has no reason, and only that id has an instrument. An order
+// id is kept without the shard's `id_base`.
 struct [[gnu::packed]] PackedId {
   uint64_t key;
   uint64_t ref : 46, outcome : 4, ord_status : 4, is_aged : 1, is_day_trade : 1;
@@ -20,8 +21,11 @@ struct [[gnu::packed]] PackedId {
   uint32_t fingerprint;
 
   uint16_t reason() const { return ord_status ? 0 : uint16_t(instrument_id); }
-  RetiredId row() const {
-    return {key, fingerprint, uint8_t(outcome), reason(), ref, uint8_t(is_aged),
+  uint64_t full_ref(uint64_t id_base) const {
+    return ref && outcome != EventKind::REJECTED_ ? id_base + ref : ref;
+  }
+  RetiredId row(uint64_t id_base) const {
+    return {key, fingerprint, uint8_t(outcome), reason(), full_ref(id_base), uint8_t(is_aged),
             uint8_t(ord_status), ord_status ? instrument_id : 0u, uint8_t(is_day_trade)};
   }
 };
@@ -29,6 +33,8 @@ static_assert(sizeof(PackedId) == 22);
 
 class RetiredIds {
  public:
+  uint64_t id_base = 0;
+
   size_t size() const { return size_; }
   [[gnu::always_inline]] void prefetch(const NameKey& name) const { index_.prefetch(name.key); }
   [[gnu::always_inline]] const PackedId* find(const NameKey& name) const {
@@ -116,7 +122,7 @@ class RetiredIds {
       auto place = static_cast<uint32_t>(q.head * kChunk + q.collected++ % kChunk);
       if (place % kChunk + kAhead < kChunk) index_.prefetch(records_[place + kAhead].key);
       index_.erase(place);
-      if (records_[place].ord_status) by_order_.erase(records_[place].ref);
+      if (records_[place].ord_status) by_order_.erase(id_base + records_[place].ref);
       if (q.collected % kChunk == 0) free_.push_back(std::exchange(q.head, chunks_[q.head].next));
       if (q.collected == q.first) expired_.pop_back();
     }
@@ -131,7 +137,7 @@ class RetiredIds {
       uint64_t at = q.first;
       auto next = [&] {
         while (chunks_[chunk].position + kChunk <= at) chunk = chunks_[chunk].next;
-        return records_[chunk * kChunk + at++ % kChunk].row();
+        return records_[chunk * kChunk + at++ % kChunk].row(id_base);
       };
       for (Run run : q.runs) f(RunRow{id, run.second, at < q.released, {}}, uint16_t(run.count), next);
     }

@@ -118,6 +118,7 @@ class SnapshotReader {
       s.head = r;
       s.node = r.node;
       s.head.node = {};
+      s.retired.id_base = r.last_order_id >> kIdBits << kIdBits;
       std::memcpy(s.events_digest, &r.events_digest, 16);
     });
     section<ListingRow>([&](const ListingRow& r) {

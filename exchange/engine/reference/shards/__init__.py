@@ -1,0 +1,1 @@
+"""R15: what a shard gives to other shards and takes from them."""
