@@ -92,9 +92,7 @@ class Desk:
         if parent.is_done:
             self._finished.append(parent.id)
             return
-        self._watcher = self._watcher or self._ctx.spawn(
-            self._watch(job.ticket.seq, self.instrument(job.ticket).symbol)
-        )
+        self._watcher = self._watcher or self._ctx.spawn(self._watch(job.ticket.seq))
         self._ctx.spawn(self._run(job))
 
     def instrument(self, ticket: Ticket) -> Instrument:
@@ -220,14 +218,10 @@ class Desk:
                 )
         del self._marking_until[key]
 
-    async def _watch(self, after: int, symbol: str) -> None:
+    async def _watch(self, after: int) -> None:
         """Cancel parents at a kill switch or a split, including those during an outage."""
         kinds = kinds_of(e.KillSwitchChanged, InstrumentSplit)
-        present = (
-            await persist(
-                self._ctx, "events", partial(self._ctx.client.order_book, symbol, depth=1)
-            )
-        ).seq
+        present = (await persist(self._ctx, "events", self._ctx.client.status)).last_seq
         while True:
             try:
                 async for page in self._ctx.events(after, kinds=kinds, linger_ms=100):

@@ -70,6 +70,17 @@ async def test_halts_and_kill_switches(tmp_path):
         await other.until(key, state="canceled", filled_qty="0")
 
 
+async def test_a_released_kill_switch_does_not_cancel_a_later_parent(tmp_path):
+    async with venue(tmp_path, "algos") as v:
+        alice, target = Algos(v.client("alice")), kill_target("member", member="alice")
+        await v.admin.engage_kill_switch(target, "test")
+        await v.admin.release_kill_switch(target, "test")
+        key = await alice.submit("twap", 10, duration="1h", interval="1h", limit="100")
+        await v.restart("algos")
+        await v.client("bob").submit_order("ABC", "sell", 10, "100")
+        await alice.until(key, state="filled")
+
+
 async def test_exctl(tmp_path):
     async with venue(tmp_path, "algos") as v:
 
