@@ -32,10 +32,12 @@ def refused(message: str) -> ClientFault:
     return ClientFault("FAILED_PRECONDITION", message)
 
 
-def day(value: str, field: str) -> str:
-    """An unambiguous date as YYYY-MM-DD; "" stays."""
+def day(value: str, field: str, today: str = "") -> str:
+    """An unambiguous date as YYYY-MM-DD; "" stays. With `today`, that word is a date too."""
     if not value:
         return ""
+    if today and value.strip().lower() == "today":
+        return today
     readings = _dates(value.strip()[:40])
     if len(readings) != 1:
         problem = "is ambiguous; write" if readings else "is not"

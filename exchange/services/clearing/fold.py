@@ -26,7 +26,7 @@ from exchange.services.clearing.accounts.lots import note_fraction
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets import corporate_actions
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
-from exchange.services.clearing.books.records import Leg
+from exchange.services.clearing.books.records import House, Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import time_text
 from exchange.services.clearing.risk import default
@@ -93,10 +93,13 @@ class _Command:
         self._books, self._fees = books, fees
         self._request_id = self._split_unit = ""
         self._is_booked = self._is_ours = False
+        self._roundings: list[Leg] = []
 
     def apply(self, events: Iterable[ev.Event]) -> None:
         for event in events:
             self._apply(event)
+        if self._roundings:
+            self._book_roundings()
         if self._is_ours:
             corporate_actions.advance(self._books)
             default.advance(self._books)
@@ -167,14 +170,26 @@ class _Command:
     def _adjust(self, leg: Leg, reason: str) -> None:
         books, security = self._books, self._books.market.security(leg.unit)
         if self._split_unit:
-            books.record("split" if security else "cash in lieu", reason, leg)
-            if not security:
-                note_fraction(books, leg.account, self._split_unit, leg.amount)
+            if security:
+                books.record("split", reason, leg)
+                return
+            paid = books.rounded(leg.unit, leg.amount)
+            books.record("cash in lieu", reason, leg._replace(amount=paid))
+            note_fraction(books, leg.account, self._split_unit, paid)
+            if paid != leg.amount:
+                self._roundings.append(leg._replace(amount=paid - leg.amount))
             return
         kind = "deposit" if leg.amount > 0 else "withdrawal"
         if security and security.asset_class == AssetClass.FUTURE:
             kind = "expiry" if security.status == InstrumentStatus.RETIRED else "transfer"
         books.record(kind, reason, leg, books.market.cost(*leg[1:]))
+
+    def _book_roundings(self) -> None:
+        """The engine pays cash in lieu exactly. Bring it to the rounded amounts in the books."""
+        books, legs = self._books, self._roundings
+        if residue := -sum(leg.amount for leg in legs):
+            books.record("cash in lieu", "rounding", Leg(House.ROUNDING, legs[0].unit, residue))
+        books.transfer(f"rounding of cash in lieu of {books.market.name(self._split_unit)}", legs)
 
 
 def _change_instrument(books: Books, new: Instrument) -> None:

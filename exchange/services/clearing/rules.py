@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from datetime import date
 from decimal import Decimal
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, get_args
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -12,7 +13,8 @@ import msgspec
 from exchange.model.enums import AssetClass
 from exchange.model.instrument import CURRENCY_PATTERN, Instrument
 from exchange.model.risk import FEE_TIER_MAX
-from exchange.services.clearing.fields import invalid, number
+from exchange.model.spelling import suggestion
+from exchange.services.clearing.fields import invalid, number, word
 
 Bp = Annotated[int, msgspec.Meta(ge=0, le=10_000)]
 Count = Annotated[int, msgspec.Meta(ge=0, le=10_000)]
@@ -120,7 +122,10 @@ def patched(rules: Rules, patch: str) -> Rules:
         changes = msgspec.json.Decoder(dict, float_hook=str).decode(patch)
         new = msgspec.convert(_merge(msgspec.to_builtins(rules), changes), Rules, strict=False)
     except (msgspec.DecodeError, RecursionError) as error:
-        raise invalid("rules", f"{error}; docs/clearing.md lists keys and values") from None
+        unknown = re.search(r"unknown field `(.*?)`", str(error))
+        keys = (key for section in _Section.__subclasses__() for key in section.__struct_fields__)
+        hint = suggestion(unknown[1], keys) if unknown else ""
+        raise invalid("rules", f"{error} (see docs/clearing.md){hint}") from None
     try:
         ZoneInfo(new.zone)
     except (KeyError, ValueError, OSError):
@@ -134,7 +139,7 @@ def patched(rules: Rules, patch: str) -> Rules:
 def _merge(old: Any, patch: Any, key: str = "") -> Any:
     if key == "cycle":
         name = str(patch).lower().lstrip("t+ ")
-        return f"T+{name}" if name.isdigit() else name
+        return word(f"T+{name}" if name.isdigit() else name, key, get_args(Cycle))
     if not isinstance(patch, dict):
         return patch
     old = old if isinstance(old, dict) else {}

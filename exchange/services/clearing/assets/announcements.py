@@ -112,12 +112,13 @@ def _active(books: Books, symbol: str, *, is_share: bool) -> Instrument:
 def _dates(
     books: Books, instrument: Instrument, terms: pb.CorporateAction
 ) -> tuple[str, str, str, str]:
-    today, ex = books.head.date, fields.day(terms.ex_date, "ex_date")
+    today = books.head.date
+    ex = fields.day(terms.ex_date, "ex_date", today)
     if ex < today:
         raise fields.invalid("ex_date", f"{ex!r} must be {today} or later")
     usual = max(settlement_date(books.rules, instrument, add_days(ex, -1)), ex)
-    pay = fields.day(terms.pay_date, "pay_date")
-    record = fields.day(terms.record_date, "record_date") or min(usual, pay or usual)
+    pay = fields.day(terms.pay_date, "pay_date", today)
+    record = fields.day(terms.record_date, "record_date", today) or min(usual, pay or usual)
     pay = pay or record
     if not ex <= record <= pay:
         raise fields.invalid("action", f"ex {ex}, record {record} and pay {pay} must be in order")

@@ -53,6 +53,13 @@ async def test_a_reverse_split_adjusts_obligations_lots_and_options(desk):
     assert await desk.obligations() == []
 
 
+async def test_cash_in_lieu_of_a_split_is_rounded(desk):
+    await desk.shares("alice", "ABC", 3)
+    await desk.announce("ABC", "split", 9, ratio="3:2", ex_date="Today")
+    assert await desk.balances("alice") == {"ABC": "4", "USD": "33.33"}
+    assert await desk.entries("cash in lieu") == ["alice 33.33", "rounding 0.003333333333333333"]
+
+
 async def test_actions_of_one_day_apply_in_order(desk):
     await desk.configure(instruments={"ABC": {"cycle": 1}})
     await desk.shares("bob", "ABC", 100)
