@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache, reduce
 from itertools import accumulate, pairwise
-from struct import Struct, calcsize
+from struct import Struct, calcsize, iter_unpack
 from typing import Any, NamedTuple
 
 from exchange.model import event_scan
@@ -59,6 +59,11 @@ class WideIntegers:
     def __getitem__(self, row: int) -> int:
         at = range(len(self))[row] * self.width
         return int.from_bytes(self.data[at : at + self.width], "little", signed=self.signed)
+
+    def __iter__(self) -> Iterator[int]:
+        read, signed = int.from_bytes, self.signed
+        cells = iter_unpack(f"{self.width}s", self.data)
+        return (read(cell, "little", signed=signed) for (cell,) in cells)
 
 
 class _Plan(NamedTuple):

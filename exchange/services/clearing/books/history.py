@@ -46,10 +46,10 @@ class History:
         """Queue a row."""
         self._added[table].append(row)
 
-    def add_trade(self, trade: TradeRow) -> None:
-        """Queue a trade."""
+    def add_trade(self, trade: tuple[Any, ...]) -> None:
+        """Queue a trade, given as the fields of a TradeRow."""
         rows = self._added[TRADES]
-        rows.append((*trade[:_CASH], *map(repr, trade[_CASH:])))
+        rows.append(trade[:_CASH] + tuple([f"{cash}" if cash else "0" for cash in trade[_CASH:]]))
         if len(rows) >= _BUFFERED_MAX:
             self.flush()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from exchange.client import as_dict
@@ -35,24 +36,29 @@ class _Sums:
 
     def __init__(self, books: Books) -> None:
         self._books = books
-        self._sums: dict[int, tuple[int, int, int]] = {}
+        self._sums: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0, 0])
         self._latest: dict[int, TradeRow] = {}
 
     def add(self, trade: TradeRow, sign: int = 1) -> None:
         """Count (1) or reverse (-1) a trade."""
-        books, sums, base = self._books, self._sums, trade.instrument << _ID_BITS
+        books = self._books
         self._latest[trade.instrument] = trade
         qty, amount = sign * trade.qty, sign * (trade.value + trade.accrued)
-        held, cash, fees = sums.get(key := base | trade.buyer, (0, 0, 0))
-        sums[key] = held + qty, cash - amount, fees + sign * trade.buy_fee
-        held, cash, fees = sums.get(key := base | trade.seller, (0, 0, 0))
-        sums[key] = held - qty, cash + amount, fees + sign * trade.sell_fee
+        self.add_side(trade.instrument, trade.buyer, qty, -amount, sign * trade.buy_fee)
+        self.add_side(trade.instrument, trade.seller, -qty, amount, sign * trade.sell_fee)
         if accrued := sign * trade.accrued:
             currency = books.market.instruments[trade.instrument].currency
             legs = [Leg(trade.buyer, currency, -accrued), Leg(trade.seller, currency, accrued)]
             books.transfer(f"accrued interest of trade {trade.id}", legs)
         if trade.buy_commission or trade.sell_commission or books.head.rules.tiers:
             charges.count_trade(books, trade, sign)
+
+    def add_side(self, instrument: int, account: int, qty: int, cash: int, fee: int) -> None:
+        """Count one side, in an instrument of which a whole trade has been added."""
+        sums = self._sums[instrument << _ID_BITS | account]
+        sums[0] += qty
+        sums[1] += cash
+        sums[2] += fee
 
     def book(self) -> list[Obligation]:
         """Post the sums, and return the obligations that they changed."""
@@ -75,40 +81,28 @@ def clear(
 ) -> None:
     """Book trades of the current day, given as COLUMNS."""
     market, rules, head, sums = books.market, books.rules, books.head, _Sums(books)
-    terms: dict[int, tuple[Instrument, int, str, int]] = {}
+    terms: dict[int, tuple[int, int, str, int, bool]] = {}
+    add_side, store, marks = sums.add_side, books.history.add_trade, market.marks
     for trade_id, ts_ns, key, buyer, seller, price, qty in trades:
-        if key not in terms:
+        if is_first := key not in terms:
             found = market.instruments[key]
-            due = settlement_date(rules, found, head.date)
-            terms[key] = found, found.cash_scale, due, int(rules.cycle(found) is not None)
-        instrument, scale, due, is_deferred = terms[key]
-        head.last_trade = trade_id
-        market.marks.put(key, price)
-        value = (price - instrument.price_offset) * qty * scale
+            cycle = settlement_date(rules, found, head.date), int(rules.cycle(found) is not None)
+            terms[key] = found.price_offset, found.cash_scale, *cycle, _is_plain(books, found)
+            marks.put(key, price)
+        offset, scale, due, is_deferred, is_plain = terms[key]
+        head.last_trade, marks[key] = trade_id, price
+        value = (price - offset) * qty * scale
         buy_fee, sell_fee = fees.get(trade_id, (0, 0))
-        trade = TradeRow(
-            trade_id,
-            ts_ns,
-            head.date,
-            due,
-            is_deferred,
-            "confirmed",
-            key,
-            buyer,
-            seller,
-            price,
-            qty,
-            value,
-            0,
-            buy_fee,
-            sell_fee,
-            0,
-            0,
-            value,
-        )
-        trade = _priced(books, instrument, trade)
+        known = trade_id, ts_ns, head.date, due, is_deferred, "confirmed", key, buyer, seller
+        row = (*known, price, qty, value, 0, buy_fee, sell_fee, 0, 0, value)
+        if is_plain and not is_first:
+            add_side(key, buyer, qty, -value, buy_fee)
+            add_side(key, seller, -qty, value, sell_fee)
+            store(row)
+            continue
+        trade = _priced(books, market.instruments[key], TradeRow._make(row))
         sums.add(trade)
-        books.history.add_trade(trade)
+        store(trade)
         if books.channels:
             _confirm(books, trade)
     sums.book()
@@ -172,6 +166,18 @@ def _revise_opening_balance(
                 )
 
 
+def _is_plain(books: Books, instrument: Instrument) -> bool:
+    """Whether its trades need no interest, charge, conversion or notice."""
+    rules, has_interest = books.rules, instrument.bond.coupon_ppm
+    is_converted = _is_converted(books, instrument)
+    return not (has_interest or is_converted or rules.commissions or rules.tiers or books.channels)
+
+
+def _is_converted(books: Books, instrument: Instrument) -> bool:
+    pairs, key = books.market.pairs, instrument.instrument_id
+    return pairs.get(instrument.base_asset, key) != key or instrument.currency in pairs
+
+
 def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
     market, currency = books.market, instrument.currency
     if instrument.bond.coupon_ppm:
@@ -182,8 +188,7 @@ def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
             buy_commission=charges.commission(books, trade.buyer, currency, trade.value),
             sell_commission=charges.commission(books, trade.seller, currency, trade.value),
         )
-    is_cross = market.pairs.get(instrument.base_asset, trade.instrument) != trade.instrument
-    if is_cross or currency in market.pairs:
+    if _is_converted(books, instrument):
         (ours, own_rate), (quoted, rate) = market.rate(unit_of(instrument)), market.rate(currency)
         worth = (
             trade.value * rate if ours == quoted else trade.qty * instrument.base_scale * own_rate
