@@ -14,10 +14,12 @@ from typing import NamedTuple
 from exchange.engine.build import build_engine
 from exchange.model.batch import EventBatch
 from exchange.model.codec import encode_command
+from exchange.model.command import EpochStarted
 from exchange.model.event import SessionChanged, Trade
 from exchange.model.event_scan import kinds_of
 from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdWindow, TradesRetired
 from exchange.model.risk_command import BustTrade
+from exchange.model.rules_version import NEWEST_RULES, ActivateRules
 from exchange.model.shard_transfer import SetShardNumber
 from exchange.model.terms import NO_TERMS
 from tests.exchange.engine.native.whole_market import WholeMarket
@@ -131,12 +133,29 @@ class AssetCourse(Course):
         return Entry(self._assets.now_ns, (*retiring, *records))
 
 
+class UpgradeCourse(Course):
+    """A course that starts under rules version 8 and activates the newest with orders open."""
+
+    def opening(self) -> list[Step]:
+        self._activation = self._chance.randint(20, 400)
+        return [Entry(START_NS, (encode_command(EpochStarted(1, "n1")),)), *super().opening()]
+
+    def entry(self) -> Entry:
+        ts_ns, records = super().entry()
+        if self._entries == self._activation:
+            at = self._chance.randint(0, len(records))
+            upgrade = encode_command(ActivateRules(NEWEST_RULES, "upgrade", "op"))
+            records = (*records[:at], upgrade, *records[at:])
+        return Entry(ts_ns, records)
+
+
 def run_course(
     seed: int, commands: int = COMMANDS_A_COURSE, make: MakeEngine = build_engine
 ) -> Run:
     """Draw a course and put both engines through it, up to the first difference."""
     twins = Twins(make)
-    course = (AssetCourse if seed % 4 >= 2 else Course)(seed, twins)
+    kind = AssetCourse if seed % 4 >= 2 else UpgradeCourse if seed % 8 >= 4 else Course
+    course = kind(seed, twins)
     steps: list[Step] = []
     sent = 0
 
