@@ -73,5 +73,5 @@ def nanoseconds(text: str) -> int:
     """A span such as `+5m` in nanoseconds."""
     match = _SPAN.fullmatch(text)
     if match is None:
-        raise StatementFault(f"{text!r} is no span of time; expected one like +5m or +250ms")
+        raise StatementFault(f"{text!r} is not a duration; expected one like +5m or +250ms")
     return int(match[1]) * _NS[match[2]]

@@ -139,7 +139,7 @@ def number_of(kind: type[IntEnum], text: str, what: str) -> int:
         return kind[text.upper()].value
     except KeyError:
         words = ", ".join(member.name.lower() for member in kind)
-        raise StatementFault(f"{text!r} is no {what}; expected one of: {words}") from None
+        raise StatementFault(f"{text!r} is not a valid {what}; expected one of: {words}") from None
 
 
 def _given(keys: Mapping[str, str]) -> dict[str, str]:

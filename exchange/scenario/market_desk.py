@@ -96,7 +96,7 @@ class MarketDesk:
         at, _, rest = text.partition(":")
         name, _, length = rest.partition(":")
         if not rest:
-            raise StatementFault(f"{text!r} is no step; expected +10m:PHASE or +10m:PHASE:+5m")
+            raise StatementFault(f"{text!r} is not a step; expected +10m:PHASE or +10m:PHASE:+5m")
         phase = number_of(Phase, name, "trading phase")
         return ScheduleStep(self._at(at), phase, nanoseconds(length) if length else 0)
 
@@ -118,7 +118,7 @@ class MarketDesk:
 
 def _switch(text: str) -> int:
     if text not in ("yes", "no"):
-        raise StatementFault(f"{text!r} is no switch; expected yes or no")
+        raise StatementFault(f"{text!r} is not a switch; expected yes or no")
     return int(text == "yes")
 
 

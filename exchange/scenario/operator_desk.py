@@ -245,5 +245,5 @@ class OperatorDesk:
 def _trade_id(name: str) -> int:
     """T1, T2 ... number the trades of the file in order, as the engine does."""
     if not name.startswith("T") or to_integer(name[1:], 0) < 1:
-        raise StatementFault(f"{name!r} is no trade; expected T1, T2 ...")
+        raise StatementFault(f"{name!r} is not a trade; expected T1, T2 ...")
     return to_integer(name[1:], 0)

@@ -76,5 +76,5 @@ def _trail(keys: Mapping[str, str], scale: PriceScale) -> tuple[int, int]:
 def _group(keys: Mapping[str, str]) -> int:
     text = keys.get("group", "0")
     if not _GROUP.fullmatch(text):
-        raise StatementFault(f"{text!r} is no STP group; expected a number")
+        raise StatementFault(f"{text!r} is not an STP group; expected a number")
     return int(text)

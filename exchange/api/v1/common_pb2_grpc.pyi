@@ -3,7 +3,7 @@
 isort:skip_file
 Words and values shared by all services of the public API.
 
-Prices are int64 in units of 1e-9 of the quote currency. Quantities are int64 in base units of
+Prices are int64 in units of 1e-9 of the quote currency. Quantities are int64 in smallest units of
 the instrument: one base unit is 10^-Instrument.qty_decimals of what is shown to people. Times
 come from the log entry, never from the clock of the node that answers. Every enum number equals
 the number in the log and is never changed or reused.
