@@ -187,11 +187,13 @@ class Verb(click.Command):
         except click.NoSuchOption as error:
             if not negative:
                 raise
-            raise click.UsageError(
-                f"{negative[0]} is negative; quantities and prices are positive, and the side "
-                "says the direction. For a future that trades below zero, put -- before the price",
-                ctx,
-            ) from error
+            text = f"{negative[0]} is negative; amounts and quantities are positive"
+            if any(param.name == "side" for param in self.params):
+                text += (
+                    ", and the side says the direction. For a future that trades below zero, "
+                    "put -- before the price"
+                )
+            raise click.UsageError(text, ctx) from error
 
 
 def with_app(function: Callable[Concatenate[App, P], R]) -> Callable[P, R]:

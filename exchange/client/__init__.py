@@ -5,7 +5,7 @@
         async for report in client.executions():
             ...
 
-Numbers: an `int` price is units of 1e-9 of the quote currency, an `int` quantity base units; a
+Numbers: an `int` price is units of 1e-9 of the quote currency, an `int` quantity smallest units; a
 `str` or `Decimal` is a decimal number; a float is a TypeError (`decimals.py`).
 
 The client retries a command under the same `cl_ord_id` or `request_id`, and the exchange applies it

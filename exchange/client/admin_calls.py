@@ -52,11 +52,11 @@ def instrument(
         currency: quote currency, 1 to 16 of A-Z 0-9.
         mic: market identifier code, 4 of A-Z 0-9.
         tick_size: smallest price step; int = units of 1e-9, str or Decimal = quote currency.
-        lot_size: smallest quantity step; int = base units, str or Decimal = displayed units.
+        lot_size: smallest quantity step; int = smallest units, str or Decimal = displayed units.
         qty_decimals: one base unit is 10**-qty_decimals of what is shown; 0 to 9.
         min_order_qty: as lot_size; 0 = lot_size.
-        max_order_qty: as lot_size; None = 2**40 base units, 10**18 for pairs and scaled prices.
-        max_order_notional: 1e-9 quote units times base units; 0 = no limit.
+        max_order_qty: as lot_size; None = 2**40 smallest units, 10**18 for pairs and scaled prices.
+        max_order_notional: 1e-9 quote units times smallest units; 0 = no limit.
         max_order_value: the same limit in the quote currency.
         reference_price: previous close, as tick_size; 0 = none.
         static_band_bp: basis points around reference_price; 0 = no band.

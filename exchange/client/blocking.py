@@ -364,6 +364,7 @@ class Client:
     set_dark_rules = _blocking(AsyncClient.set_dark_rules)
     dark_book = _blocking(AsyncClient.dark_book)
     status = _blocking(AsyncClient.status)
+    rules_version = _blocking(AsyncClient.rules_version)
     digest = _blocking(AsyncClient.digest)
     create_snapshot = _blocking(AsyncClient.create_snapshot)
     compare_digests = _blocking(AsyncClient.compare_digests)

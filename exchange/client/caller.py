@@ -40,7 +40,7 @@ if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is
     from exchange.api.v1.risk_service_pb2_grpc import RiskServiceAsyncStub
 
 TIMEOUT_S = 10.0
-"""A call with its repetitions, unless the client says otherwise."""
+"""A call, including retries, unless the client says otherwise."""
 
 ATTEMPT_S = 2.0
 """The first attempt of a command or a read; then it is repeated, which is safe."""
@@ -99,7 +99,7 @@ class Caller:
         operator: who administrates, likewise.
         token: bearer token, where the exchange wants one.
         tls: None = without TLS.
-        timeout: seconds for a call with its repetitions.
+        timeout: seconds for a call, including retries.
         serving_only: use only nodes whose health says that they serve orders.
         followers: use any node that serves market data and reads; commands find the primary by its
             answer. `header.age_ms` of an answer tells how old it may be.
@@ -340,7 +340,7 @@ def _credentials(member: str | None, operator: str | None, token: str | None) ->
     for what, name in (("member", member), ("operator", operator)):
         if name:
             if not NAME_PATTERN.fullmatch(name):
-                raise ValueError(f"{what} {name!r} is no name: 1 to 32 of A-Z a-z 0-9 . _ -")
+                raise ValueError(f"{what} {name!r} is not a name: 1 to 32 of A-Z a-z 0-9 . _ -")
             found.append((f"lockstep-{what}", name))
     if token:
         if not (token.isascii() and token.isprintable()):

@@ -16,6 +16,7 @@ from exchange.client.caller import Caller
 from exchange.client.commands import new_id
 from exchange.client.errors import Fault, OutcomeUnknownError, read_fault
 from exchange.client.retry import Attempts, is_ambiguous
+from exchange.model.rules_version import RULES_8
 
 Question = TypeVar("Question")
 Answer = TypeVar("Answer")
@@ -33,6 +34,10 @@ class ClusterCalls(Caller):
     async def status(self) -> pb.GetStatusResponse:
         """The state of the node that answers and of those it knows. Needs no credentials."""
         return await self._call(self._cluster.GetStatus, pb.GetStatusRequest())
+
+    async def rules_version(self) -> int:
+        """The market's active rules version."""
+        return (await self.status()).nodes[0].rules_version or RULES_8
 
     async def digest(self) -> pb.GetDigestResponse:
         """Digests of the state and of all events after the newest entry; takes time to compute."""

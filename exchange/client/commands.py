@@ -50,7 +50,7 @@ def new_order(
     Args:
         symbol: instrument.
         side: or "buy", "sell".
-        qty: total, base units.
+        qty: total, smallest units.
         price: limit; int = units of 1e-9, str or Decimal = quote currency; None or "market" = a
             market order.
         cl_ord_id: None = a fresh one.
@@ -109,7 +109,7 @@ def replace_order(
     terms: ChangedTerms | None = None,
     scale: PriceScale = DEFAULT_SCALE,
 ) -> ReplaceOrder:
-    """Give an order new terms: `qty` is the new total, base units; 0 keeps what is."""
+    """Give an order new terms: `qty` is the new total, smallest units; 0 keeps what is."""
     if not scale.is_default:
         given, terms = terms, ChangedTerms(price_scaled=True)
         terms.MergeFrom(given or ChangedTerms())

@@ -1,6 +1,6 @@
 """Convert between decimal numbers and the API's integers.
 
-An `int` is taken as it is: units of 1e-9 of the quote currency, or base units of the instrument. A
+An `int` is taken as it is: units of 1e-9 of the quote currency, or smallest units of quantity. A
 `str` or `Decimal` is a decimal number of the quote currency, or of what the instrument's
 `qty_decimals` shows. A float is refused: 0.1 is not one tenth in binary, and an order that is off
 by a rounding is a wrong order (RULEBOOK R1.1).
@@ -34,7 +34,7 @@ def price_units(price: Number, scale: PriceScale = DEFAULT_SCALE) -> int:
 
 
 def quantity_units(quantity: Number, qty_decimals: int) -> int:
-    """A quantity in base units of an instrument that shows `qty_decimals` decimals.
+    """A quantity in smallest units of an instrument that shows `qty_decimals` decimals.
 
     Raises:
         TypeError, ValueError: as `price_units`.
@@ -101,5 +101,6 @@ def scaled(value: Number, decimals: int, what: str, most: int = INT64_MAX) -> in
             raise ValueError(f"{what} {value} has more than {decimals} decimals")
         units = -units if sign else units
     if abs(units) > most:
-        raise ValueError(f"{what} {value!r} is out of range")
+        bound = most if isinstance(value, int) else decimal_of(most, decimals)
+        raise ValueError(f"{what} {value!r} is out of range: at most {bound}")
     return units

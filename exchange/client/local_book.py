@@ -13,7 +13,7 @@ from exchange.model.enums import Phase, Side
 
 
 class Level(NamedTuple):
-    """One price: 1e-9 quote units, displayed base units, displayed orders."""
+    """One price: 1e-9 quote units, displayed smallest units, displayed orders."""
 
     price: int
     qty: int

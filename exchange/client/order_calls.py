@@ -48,7 +48,7 @@ class OrderCalls(ReferenceDataCalls):
         Args:
             symbol: instrument.
             side: or "buy", "sell".
-            qty: int = base units; str or Decimal = as the instrument shows quantities.
+            qty: int = smallest units; str or Decimal = as the instrument shows quantities.
             price: limit; int = units of 1e-9, str or Decimal = quote currency; None or "market"
                 = a market order.
             cl_ord_id: idempotency key, 1 to 36 printable ASCII characters; None = a fresh UUID.

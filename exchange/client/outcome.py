@@ -59,7 +59,7 @@ class OrderOutcome:
 
     @property
     def cum_qty(self) -> int | None:
-        """Executed quantity of the command's own order, base units.
+        """Executed quantity of the command's own order, smallest units.
 
         None where a cancel or replace was refused, for example because the order had traded: such a
         report does not tell it, `get_order` does.

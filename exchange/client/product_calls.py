@@ -61,7 +61,7 @@ class ProductCalls(ServiceCalls):
         return self._watch(pb.SubscribeCandlesRequest(symbol=symbol, interval=interval), "candles")
 
     async def volume_curve(self, symbol: str, interval: str = "5m", days: int = 20) -> list[int]:
-        """Volume of the last days in base units, summed per interval from UTC midnight."""
+        """Volume of the last days in smallest units, summed per interval from UTC midnight."""
         request = pb.GetVolumeCurveRequest(symbol=symbol, interval=interval, days=days)
         return list(map(int, (await self._product(request)).volumes))
 

@@ -56,7 +56,7 @@ class QuoteCalls(OrderCalls):
     ) -> pb.SetQuoteProtectionResponse:
         """Pull all quotes of the account when their executions in a window reach a limit.
 
-        Quantities are base units; 0 = no limit. New quotes are then refused for `freeze_ns`, or
+        Quantities are smallest units; 0 = no limit. New quotes are then refused for `freeze_ns`, or
         with 0 until this is called again.
         """
         key = request_id or new_id()

@@ -13,7 +13,7 @@ from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 
 INSTRUMENT_TTL_S = 60.0
 """How long a scale is remembered. It changes only by an operator, while no order is open; trade in
-base units (int) where even that is too long."""
+smallest units (int) where even that is too long."""
 
 
 class ReferenceDataCalls(Caller):

@@ -39,6 +39,23 @@ async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str
     return figures.get(report.reject_reason, "{}").format(report.text)
 
 
+async def explain_shortfall(
+    client: AsyncClient, member: str, account: str, asset: str, amount: Decimal
+) -> str:
+    """Why an amount of an asset or instrument cannot leave an account. Raises ClientError."""
+    portfolio, *_ = await client.portfolios(member, account)
+    has = "has none"
+    for balance in (row for row in portfolio.balances if row.currency == asset):
+        has = f"can withdraw {balance.withdrawable or 0} of {balance.cash}"
+        if Decimal(balance.withdrawal_hold or 0):
+            has += f", with {balance.withdrawal_hold} on hold"
+    for held in (row for row in portfolio.holdings if row.symbol == asset):
+        decimals = await client.qty_decimals(asset)
+        qty, offered = (decimal_of(n, decimals) for n in (held.qty, held.open_sell_qty))
+        has = f"holds {qty:f} with {offered:f} on offer, and must keep its margin"
+    return f"insufficient balance: needs {amount:f} {asset}, {member}/{portfolio.account} {has}"
+
+
 def qty_limit(limits: AccountLimits, name: str) -> str:
     """An account's `max_position` or `max_order_qty`, marked if it counts smallest units."""
     raw = getattr(limits, name)
@@ -109,8 +126,10 @@ def _maximums(
     decimals = instrument.qty_decimals
     most = decimal_of(instrument.max_order_qty, decimals)
     own_qty = Decimal(limits.max_order_qty_display or decimal_of(limits.max_order_qty, decimals))
+    asked = "" if qty is None else f"{qty:f} "
     own_value = Decimal(limits.max_order_notional or 0)
     return {
+        R.INVALID_QUANTITY: f"quantity {asked}must be above 0 and at most {most:f}",
         R.ABOVE_MAX_ORDER_QTY: exceeded("quantity", qty, most, own_qty, instrument.symbol),
         R.ABOVE_MAX_ORDER_NOTIONAL: exceeded(
             "order value", value, max_order_value(instrument), own_value, instrument.currency

@@ -29,7 +29,8 @@ _RANGES = {
     "window_ns": "above 0 where there is a limit",
     "expiry_ts_ns": "a future time, on a future, option or bond",
     "option": "complete (underlying, strike, type), on an option with an expiry",
-    "bond": "on a bond with an expiry, face value 100 x multiplier and 0, 1, 2, 4 or 12 coupons",
+    "bond": "on a bond with an expiry, with a face value of 100 x the multiplier, and 1, 2, 4 or "
+    "12 coupons a year unless the coupon is 0",
     "tick_table": "ascending in price and tick, each price on its own tick and the one below",
     "collar_bp": f"0 to {BASIS_POINTS}",
     "concentration_bp adv_bp initial_margin_bp": f"0 to {SHARE_MAX_BP}",
@@ -48,7 +49,8 @@ _RANGES = {
     "breaker_1_bp breaker_2_bp breaker_3_bp": f"ascending, from 1 to {BASIS_POINTS}",
     "cross_interval_ns": "0, or 1s to 1d",
     "is_continuous": "true for an open book without crossing sessions",
-    "qty": "above 0; in a correction, a lot multiple up to the traded quantity",
+    "qty": f"above 0 and at most {QTY_MAX:,} smallest units or the instrument's max_order_qty; in "
+    "a correction, a lot multiple up to the traded quantity",
     "amount": "other than 0",
 }
 REQUIREMENTS = {

@@ -61,6 +61,12 @@ def is_currency(code: str, rules_version: int) -> bool:
     return bool(pattern.fullmatch(code))
 
 
+def default_max_qty(*, is_crypto: bool, qty_decimals: int, rules_version: int) -> int:
+    """The `max_order_qty` of a listing that names none: 2**40 of 1e-8 is only 10,995 coins."""
+    is_large = (is_crypto or qty_decimals > 0) and rules_version >= RULES_9
+    return LARGE_QTY_MAX if is_large else QTY_MAX
+
+
 class TickBand(msgspec.Struct, frozen=True, gc=False):
     """From `from_price` upward, prices are multiples of `tick_size`."""
 

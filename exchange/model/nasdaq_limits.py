@@ -30,7 +30,9 @@ def refusal(number: int, instrument: Any) -> str:
     if why := price_refusal(instrument):
         return why
     if instrument.max_order_qty > FIELD_MAX:
-        return f"its largest order of {instrument.max_order_qty} base units is above {FIELD_MAX}"
+        return (
+            f"its largest order of {instrument.max_order_qty} smallest units is above {FIELD_MAX}"
+        )
     if (
         instrument.reference_price * (10_000 + instrument.static_band_bp) // 10_000
         > FIELD_MAX * PRICE_UNIT

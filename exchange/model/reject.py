@@ -157,8 +157,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.TIME_IN_FORCE_NOT_SUPPORTED: "this engine version does not support the TIF",
     RejectReason.INSTRUCTION_NOT_SUPPORTED: "this engine version does not support an order flag",
     RejectReason.INVALID_STP_MODE: "unknown self-trade prevention mode",
-    RejectReason.INVALID_QUANTITY: "order_qty must be 1 to 2**40 base units, or up to a larger "
-    "max_order_qty of the instrument",
+    RejectReason.INVALID_QUANTITY: "order_qty must be 1 to 2**40 smallest units, or up to a "
+    "larger max_order_qty of the instrument",
     RejectReason.QUANTITY_NOT_A_LOT_MULTIPLE: "order_qty must be a multiple of the lot size",
     RejectReason.PRICE_REQUIRED: "an order of this type needs a price",
     RejectReason.PRICE_NOT_ALLOWED: "an order of this type must not have a price",

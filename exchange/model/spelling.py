@@ -25,7 +25,8 @@ def suggestion(word: str, known: Iterable[str]) -> str:
 def choose(word: str, known: Iterable[str]) -> str:
     """The known word that was typed in any spelling. Raises ValueError listing the choices."""
     names = {folded(name): name for name in known}
-    if folded(word) in names:
-        return names[folded(word)]
+    for spelling in (word, word.replace("30", "thirty")):  # day counts: 30/360 is thirty_360
+        if folded(spelling) in names:
+            return names[folded(spelling)]
     listed = ", ".join(list(names.values())[:LISTED_MAX])
     raise ValueError(f"{word!r} is not one of {listed}{suggestion(word, names.values())}")

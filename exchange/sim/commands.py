@@ -10,11 +10,12 @@ from exchange.model import enums
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrdType, TrailUnit
 from exchange.model.field_ranges import REQUIREMENTS
-from exchange.model.instrument import INSTRUMENT_FIELDS, Instrument, TickBand
+from exchange.model.instrument import INSTRUMENT_FIELDS, Instrument, TickBand, default_max_qty
 from exchange.model.price_scale import PriceScale
 from exchange.model.risk import DISPLAY_DECIMALS, AccountFlag, AccountLimits, AccountType
+from exchange.model.rules_version import NEWEST_RULES
 from exchange.model.terms import ChangedTerms, OrderTerms
-from exchange.model.units import QTY_DECIMALS_MAX, QTY_MAX
+from exchange.model.units import QTY_DECIMALS_MAX
 from exchange.sim import arguments as a
 from exchange.sim.directory import Listing, Units
 
@@ -166,6 +167,7 @@ def instrument(
     fields: dict[str, Any] = dict.fromkeys(
         INSTRUMENT_FIELDS[: INSTRUMENT_FIELDS.index("status")], 0
     )
+    converted = _converted(given, _INSTRUMENT, units)
     fields |= {
         "symbol": str(symbol).upper(),
         "asset_class": enums.AssetClass.EQUITY,
@@ -175,13 +177,17 @@ def instrument(
         "lot_size": lot_size,
         "qty_decimals": units.qty_decimals,
         "min_order_qty": lot_size,
-        "max_order_qty": QTY_MAX,
+        "max_order_qty": default_max_qty(
+            is_crypto=converted.get("asset_class") == enums.AssetClass.CRYPTO,
+            qty_decimals=units.qty_decimals,
+            rules_version=NEWEST_RULES,
+        ),
         "contract_multiplier": 1,
         "stp_default": enums.StpMode.CANCEL_INCOMING,
         "price_decimals": units.scale.decimals,
         "price_offset": units.scale.offset,
     }
-    made = Instrument(**fields | _converted(given, _INSTRUMENT, units))
+    made = Instrument(**fields | converted)
     if field := made.fault():
         value = given.get(field, getattr(made, field))
         raise ValueError(f"{field}: {value!r:.80} {REQUIREMENTS.get(field, 'is out of range')}")

@@ -10,7 +10,7 @@ from functools import partial
 from exchange.client import AsyncClient, ClientError
 from exchange.files.tables import refuse
 from exchange.venue.changes import Change, Changes, Stage
-from exchange.venue.document import Source
+from exchange.venue.document import Source, Venue
 from exchange.venue.fields import FieldError, Values
 from exchange.venue.instruments import plan_fees, plan_instrument
 from exchange.venue.members import plan_account, plan_member, plan_restriction, warn_of_mistakes
@@ -43,8 +43,10 @@ async def plan(client: AsyncClient, source: Source) -> Changes:
             except FieldError as error:
                 source.complain(section, index, error.problems)
     plan_schedules(changes, source, time.time_ns())
-    refuse(source.path, source.errors)
+    refuse(source.path, source.first_errors())
     warn_of_mistakes(changes)
+    if venue == Venue():
+        changes.warnings.append(f"{source.path} has no entries")
     return changes
 
 

@@ -52,6 +52,8 @@ class Changes:
     state: State
     items: list[Change] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    unpaired: list[str] = field(default_factory=list)
+    """New crypto instruments without a base asset."""
     _seen: set[Hashable] = field(default_factory=set)
 
     def create(self, stage: Stage, kind: str, name: str, values: Values, send: Send) -> None:
@@ -101,7 +103,8 @@ def check(record: Callable[[], Any], values: Mapping[str, Any]) -> None:
     try:
         name = record().fault()
     except ClientFault as fault:
-        raise FieldError({fault.field.removesuffix("_display"): fault.message}) from fault
+        why = fault.message.removeprefix(f"{fault.field}: ")
+        raise FieldError({fault.field.removesuffix("_display"): why}) from fault
     if name:
         key = name.replace("_ts_ns", "_time").removesuffix("_ns")
         value = f"{values[key]} " if key in values else ""

@@ -27,6 +27,9 @@ INSTRUMENT_ALIASES = {
     "lot": "lot_size",
     "reference": "reference_price",
     "multiplier": "contract_multiplier",
+    "base": "base_asset",
+    "strike": "option.strike_price",
+    **dict.fromkeys(("expiry", "expiration", "maturity"), "expiry_time"),
 }
 MEMBER_ALIASES = {
     "member": "name",
@@ -76,7 +79,16 @@ class Source:
         where = f"[[{section}]] {index + 1}" + (f" ({name}), " if name else ", ")
         if row := self.rows.get((section, index)):
             where = f"row {row}, column "
-        self.errors += [f"{where}{key}: {why}" for key, why in problems.items()]
+        for key, why in problems.items():
+            cell = where + ("name" if row and key == "member" else key)
+            self.errors.append(f"{cell}: {why}")
+
+    def first_errors(self) -> list[str]:
+        """One error per cell; a later one only follows from the first."""
+        found: dict[str, str] = {}
+        for error in self.errors:
+            found.setdefault(error.partition(": ")[0] if self.rows else error, error)
+        return list(found.values())
 
     def add(self, section: str, entry: Values, row: int) -> None:
         """Append an entry that came from a spreadsheet row."""

@@ -13,8 +13,8 @@ from exchange.client.decimals import decimal_places
 from exchange.feeds.directory import Directory
 from exchange.gateway.translate.admin import instrument_of
 from exchange.model.dark import DarkRules
-from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
+from exchange.model.enums import AssetClass, InstrumentStatus
+from exchange.model.instrument import Instrument, default_max_qty
 from exchange.model.price_scale import PriceScale
 from exchange.model.risk import FeeSchedule
 from exchange.model.trading_rules import BREAKER_LEVELS, TradingRules
@@ -50,6 +50,10 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
     changes.once("symbol", symbol)
     old = changes.state.instruments.get(symbol)
     new = changes.state.instruments[symbol] = _wanted(old, entry)
+    if old is None:
+        _complete(new, entry, changes.state.rules_version)
+        if new.asset_class == AssetClass.CRYPTO.value and not new.base_asset:
+            changes.unpaired.append(symbol)
     if new.HasField("option"):
         known = changes.state.instruments
         underlying = known[existing("option.underlying", new.option.underlying, known)]
@@ -90,19 +94,23 @@ def _wanted(old: pb.Instrument | None, entry: Values) -> pb.Instrument:
     fill(new, entry, Scale.of(new))
     if PriceScale.of(new).is_default:
         new.ClearField("price_decimals")
-    if old is None:
-        _complete(new, entry)
     return new
 
 
-def _complete(new: pb.Instrument, entry: Values) -> None:
+def _complete(new: pb.Instrument, entry: Values, rules_version: int) -> None:
     """Give a new instrument the defaults that depend on its other terms."""
     if "tick_size" not in entry:
         raise FieldError({"tick_size": "is required"})
     if "min_order_qty" not in entry:
         new.min_order_qty = new.lot_size
-    if "max_order_qty" not in entry and (new.base_asset or new.HasField("price_decimals")):
-        new.max_order_qty = LARGE_QTY_MAX
+    if "max_order_qty" not in entry:
+        new.max_order_qty = default_max_qty(
+            is_crypto=new.asset_class == AssetClass.CRYPTO.value,
+            qty_decimals=new.qty_decimals,
+            rules_version=rules_version,
+        )
+        if new.base_asset or new.HasField("price_decimals"):
+            new.max_order_qty = LARGE_QTY_MAX
     if "contract_multiplier" not in entry:
         new.contract_multiplier = new.bond.face_value // 100 or 1
 

@@ -49,7 +49,7 @@ def plan_member(changes: Changes, entry: Values) -> None:
 def plan_account(changes: Changes, entry: Values) -> None:
     """Create or update an account with its limits and opening balances. Raises FieldError."""
     state, client, entry = changes.state, changes.client, dict(entry)
-    member = existing("member", str(entry.pop("member", "")), state.members)
+    member = existing("member", _name(entry.pop("member", ""), "member"), state.members)
     key = (member, _name(entry.pop("name", member), "account"))
     name = "/".join(key)
     changes.once("name", f"account {name}")
@@ -142,6 +142,12 @@ def warn_of_mistakes(changes: Changes) -> None:
     if unlimited:
         others = f" and {len(unlimited) - 1} more" if unlimited[1:] else ""
         changes.warnings.append(f"without limits, {unlimited[0]}{others} can trade any amount")
+    if changes.unpaired:
+        others = f" and {len(changes.unpaired) - 1} more" if changes.unpaired[1:] else ""
+        changes.warnings.append(
+            f"without base_asset, coins bought on {changes.unpaired[0]}{others} are a position "
+            "that cannot be spent on other pairs or withdrawn as a balance"
+        )
     spelled: dict[str, str] = {}
     for name, member in state.members.items():
         if (first := spelled.setdefault(name.lower(), name)) != name and not member.member_id:

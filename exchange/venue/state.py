@@ -51,6 +51,7 @@ class State:
     volumes: dict[str, int]
     restrictions: set[tuple[str, str, str]]
     funding: dict[str, str]
+    rules_version: int
     rules: dict[str, pb.TradingRules] = field(default_factory=dict)
     dark: dict[str, pb.DarkRules] = field(default_factory=dict)
     steps: dict[str, tuple[ScheduleStep, ...]] = field(default_factory=dict)
@@ -88,6 +89,7 @@ async def read_state(client: AsyncClient) -> State:
         volumes={row.symbol: row.adv_qty for row in risk.volumes},
         restrictions={(row.member, row.account, row.symbol) for row in risk.restrictions},
         funding={row.key: row.value.decode() for row in await client.list_records(FUNDING)},
+        rules_version=await client.rules_version(),
     )
 
 

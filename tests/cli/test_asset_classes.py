@@ -36,7 +36,8 @@ def test_a_coin_is_bought_by_amount_held_and_transferred(sh):
     assert "of 5 OP" in sh("order submit --member carl SOL/OP buy 0.1 40", 1)
     assert " 2.5 40 " in sh("order submit --member carl SOL/OP buy 0 --cash-qty 100")
     sh("cash hold carl carl SOL 2")
-    sh("cash transfer carl alice SOL 0.6 --reason gift", 1)
+    short = sh("cash transfer carl alice SOL 0.6 --reason gift", 1)
+    assert "needs 0.6 SOL, carl/carl can withdraw 0.5 of 2.5, with 2 on hold" in short
     sh("cash transfer carl alice/alice SOL 0.5 --reason gift")
     assert "SOL 2 " in sh("account show carl")
 
@@ -62,6 +63,48 @@ def test_prices_are_typed_and_shown_in_the_instruments_scale(sh, symbol, terms, 
     assert f"last {other}\n" in sh(f"instrument show {symbol}")
 
 
+@pytest.mark.parametrize(
+    ("symbol", "terms", "qty", "price"),
+    [
+        ("DOGE-USD", "--tick 0.00001 --lot 0.00000001", "11000", "0.1"),
+        ("TINY-USD", "--tick 0.000000001", "2000000000000", "0.000000002"),
+    ],
+)
+def test_cheap_coins_trade_in_large_quantities_by_default(sh, symbol, terms, qty, price):
+    assert "without --base-asset" in listed(sh, symbol, f"--asset-class crypto {terms}")
+    assert f" buy {qty} {price} " in sh(f"order submit --member alice {symbol} buy {qty} {price}")
+    assert f"{symbol} {qty}\n" in sh(
+        f"--units display cash deliver bob bob {symbol} {qty} --reason x"
+    )
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("instrument add N --tick 1 --isin US0378331006", "check digit; got 'US0378331006'"),
+        ("instrument add 'N!' --tick 1", "got 'N!'"),
+        ("instrument add N --tick 0.01 --reference-price 1.005", "; got 1.005"),
+        ("instrument add N --tick 0.01 --min-price -5", "got a minimum price of -5"),
+        (
+            "instrument add N --tick 1 --asset-class future --expiry 2020-01-01T10:00Z",
+            "got 2020-01",
+        ),
+        (
+            "instrument add N --tick 1 --asset-class bond --face-value 100 --coupon 4 --expiry +9d",
+            "unless the coupon is 0; got face value 100 and a coupon of 4 % in 0 coupons",
+        ),
+        ("instrument update XYZ --tick-table 1:0.001", "; got 1:0.001"),
+        ("instrument update XYZ --haircut-bp 500", "without a base_asset; got 500"),
+        ("member update bob --lei 5493001KJTIIGC8Y1R13", "got '5493001KJTIIGC8Y1R13'"),
+        ("order submit --member bob XYZ buy 2000000000000 25", "2000000000000 must be above 0 and"),
+        ("cash adjust mm2 mm2 USD -5 --reason x", "needs 5 USD, mm2/mm2 has none"),
+        ("cash deliver mm2 mm2 XYZ -5 --reason x", "needs 5 XYZ, mm2/mm2 has none"),
+    ],
+)
+def test_a_rejection_gives_the_value_and_the_bound(sh, line, text):
+    assert text in sh(line, 1)
+
+
 def test_option_terms_survive_an_adjustment_and_a_rename(sh):
     listed(sh, "SQ", "--tick 0.0001 --tick-table 1:0.01 --isin US30303M1027")
     sh("cash deliver alice alice SQ 10 --reason in")
@@ -76,8 +119,9 @@ def test_option_terms_survive_an_adjustment_and_a_rename(sh):
 
 
 def test_a_bond_is_priced_in_percent_of_its_face_value(sh):
-    terms = "--face-value 1000 --coupon 4.25 --coupons-per-year 2 --expiry +900d"
-    shown = listed(sh, "T10", f"--asset-class bond --tick 0.01 {terms}")
+    terms = "--face-value 1000 --coupon 4.25 --coupons-per-year 2 --maturity +900d"
+    shown = listed(sh, "T10", f"--asset-class bond --tick 0.01 {terms} --day-count 30E/360")
+    assert "day count thirty_e_360\n" in shown
     assert "multiplier 10\n" in shown
     assert "coupon % 4.25\n" in shown
 

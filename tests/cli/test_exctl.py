@@ -93,7 +93,7 @@ def test_who_wants_no_answer_hears_whether_it_was_done(exctl: Exctl) -> None:
 
 @pytest.mark.parametrize("who", [("--member", "älice"), ("--operator", "ann é")])
 def test_a_name_that_is_none_is_a_usage_error(exctl: Exctl, who: tuple[str, str]) -> None:
-    assert "is no name" in exctl("order", "list", *who, code=2).stderr
+    assert "is not a name" in exctl("order", "list", *who, code=2).stderr
 
 
 def test_version_names_engine_and_codec(exctl: Exctl) -> None:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import replace
 from decimal import Decimal
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
@@ -11,6 +15,11 @@ from cli.framework.params import CODE, NUMBER
 from cli.framework.scales import Scale
 from cli.framework.verb import App, Verb, noun, reason_option, request_id_option, with_app
 from exchange.model.spelling import suggestion
+
+if TYPE_CHECKING:
+    from exchange.client import AsyncClient
+
+R = TypeVar("R")
 
 cash = noun("cash", "Deposit and withdraw cash and securities.")
 
@@ -38,10 +47,12 @@ def adjust(
     traded = {code for row in listed for code in (row.currency, row.base_asset)}
     if currency not in traded:
         warn(f"warning: no instrument is quoted in {currency}{suggestion(currency, traded)}")
-    told = app.run(
+    told = _book(
+        app,
+        (member, account, currency, -amount),
         lambda client: client.adjust_cash(
             member, account, currency, amount, reason=reason, request_id=request_id
-        )
+        ),
     )
     app.output.record(told, {"account": f"{member}/{account}", currency: amount})
 
@@ -70,10 +81,12 @@ def deliver(
     decimals = app.run(lambda client: client.qty_decimals(symbol))
     qty = app.units.read(terms["qty"], decimals, "QTY", symbol)
     price = terms["price"] or 0
-    told = app.run(
+    told = _book(
+        app,
+        (member, account, symbol, decimal_of(-qty, decimals)),
         lambda client: client.adjust_position(
             member, account, symbol, qty, price=price, reason=reason, request_id=request_id
-        )
+        ),
     )
     app.output.record(told, {"account": f"{member}/{account}", symbol: decimal_of(qty, decimals)})
 
@@ -119,7 +132,11 @@ def transfer(
         leg.member, _, leg.account = given[name].partition("/")
         if not leg.member:
             raise click.UsageError(f"{name.upper()} needs a member")
-    told = app.run(lambda client: client.transfer(legs, reason, request_id=given["request_id"]))
+    told = _book(
+        app,
+        (legs[0].member, legs[0].account, asset, Decimal(amount)),
+        lambda client: client.transfer(legs, reason, request_id=given["request_id"]),
+    )
     app.output.record(told, {"from": given["source"], "to": given["target"], asset: amount})
 
 
@@ -145,3 +162,23 @@ def hold(
         )
     )
     app.output.record(told, {"account": f"{member}/{account}", f"{asset} held": amount})
+
+
+def _book(
+    app: App, debit: tuple[str, str, str, Decimal], send: Callable[[AsyncClient], Awaitable[R]]
+) -> R:
+    """Send a booking. If the (member, account, asset, amount) is not there, say what is."""
+    from exchange.client import ClientError
+    from exchange.client.rejections import explain_shortfall
+
+    async def work(client: AsyncClient) -> R:
+        try:
+            return await send(client)
+        except ClientError as error:
+            if error.reason == "INSUFFICIENT_BALANCE":
+                with suppress(ClientError):  # the rejection is reported without figures
+                    message = await explain_shortfall(client, *debit)
+                    error.fault = replace(error.fault, message=message)
+            raise
+
+    return app.run(work)

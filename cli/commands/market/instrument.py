@@ -11,7 +11,7 @@ import click
 from cli.commands.market.instrument_terms import optional_cells, optional_term_options
 from cli.commands.market.venue import import_instruments, write_instruments
 from cli.framework.confirm import confirm
-from cli.framework.output import CSV, enum_name
+from cli.framework.output import CSV, enum_name, warn
 from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.verb import (
     App,
@@ -123,6 +123,7 @@ def add(
     """
     from exchange.client import instrument as new_instrument
     from exchange.client.decimals import decimal_places
+    from exchange.model.instrument import default_max_qty
 
     if terms["tick_size"] is None:
         raise click.UsageError("--tick-size is required")
@@ -133,8 +134,20 @@ def add(
     )
     given |= _in_units(app, given, symbol, currency, given["qty_decimals"], scale)
     new = new_instrument(symbol, asset_class, currency=currency, mic=mic, **given)
+    if "max_order_qty" not in given:
+        most = default_max_qty(
+            is_crypto=asset_class == "crypto",
+            qty_decimals=new.qty_decimals,
+            rules_version=app.run(lambda client: client.rules_version()),
+        )
+        new.max_order_qty = max(new.max_order_qty, most)
     told = app.run(lambda client: client.create_instrument(new, request_id=request_id))
     _show(app, told.instrument)
+    if asset_class == "crypto" and not new.base_asset:
+        warn(
+            f"warning: without --base-asset, coins bought on {symbol} are a position that cannot "
+            "be spent on other pairs or withdrawn as a balance"
+        )
     _judge_band(app, told.instrument)
 
 

@@ -14,13 +14,23 @@ from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.times import MOMENT
 from exchange.model.enums import Allocation, DayCount, ExerciseStyle, OptionType, ShortSaleRule
 from exchange.model.price_scale import PriceScale
+from exchange.model.spelling import choose
 
 if TYPE_CHECKING:
     from exchange.client.messages import Instrument
 
 
-def _choice(kind: type[IntEnum]) -> click.Choice[str]:
-    return click.Choice([one.name.lower() for one in kind], case_sensitive=False)
+class _Word(click.Choice[str]):
+    """A member of an enum in any spelling, such as ACT/360."""
+
+    def __init__(self, kind: type[IntEnum]) -> None:
+        super().__init__([one.name.lower() for one in kind], case_sensitive=False)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        try:
+            return choose(value, self.choices)
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
 
 
 _OPTIONS: dict[str, tuple[Any, str]] = {
@@ -28,18 +38,18 @@ _OPTIONS: dict[str, tuple[Any, str]] = {
     "--haircut-bp": (Whole(0, 10_000), "Discount on the base asset as collateral."),
     "--min-order-notional": (NUMBER, "Minimum order value, in the quote currency."),
     "--tick-table": (str, "Larger ticks from given prices: 1:0.01,100:0.05, or none."),
-    "--allocation": (_choice(Allocation), "How one price level shares an incoming order."),
-    "--short-sale-rule": (_choice(ShortSaleRule), "Which short sales are accepted."),
+    "--allocation": (_Word(Allocation), "How one price level shares an incoming order."),
+    "--short-sale-rule": (_Word(ShortSaleRule), "Which short sales are accepted."),
     "--isin": (CODE, "ISO 6166 identifier."),
-    "--expiry expiry_time": (MOMENT, "End of trading in a future, option or bond."),
+    "--expiry --maturity expiry_time": (MOMENT, "End of trading in a future, option or bond."),
     "--underlying": (str, "Option: symbol of the underlying."),
     "--strike strike_price": (NUMBER, "Option: strike price."),
-    "--option-type": (_choice(OptionType), "Option: right to buy or to sell."),
-    "--style": (_choice(ExerciseStyle), "Option: exercise style."),
+    "--option-type": (_Word(OptionType), "Option: right to buy or to sell."),
+    "--style": (_Word(ExerciseStyle), "Option: exercise style."),
     "--face-value": (Whole(100), "Bond: face value; prices are percent of it."),
     "--coupon": (NUMBER, "Bond: percent a year."),
     "--coupons-per-year": (Whole(0, 12), "Bond: 0, 1, 2, 4 or 12."),
-    "--day-count": (_choice(DayCount), "Bond: convention for accrued interest."),
+    "--day-count": (_Word(DayCount), "Bond: convention for accrued interest."),
     "--issued issue_time": (MOMENT, "Bond: when interest starts to accrue."),
 }
 

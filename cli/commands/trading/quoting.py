@@ -12,7 +12,7 @@ from cli.framework import exit_codes
 from cli.framework.output import warn
 from cli.framework.params import NUMBER, Whole
 from cli.framework.scales import scales_of
-from cli.framework.times import LENGTH
+from cli.framework.times import LENGTH, show_span
 from cli.framework.verb import App, Verb, member_option, request_id_option, with_app
 
 account_option = click.option("--account", default="", help="Default: the member's first account.")
@@ -75,7 +75,10 @@ def protect(app: App, /, member: str | None, units_of: str | None, **options: An
     from exchange.client import quantity_units
 
     given = {name: value for name, value in options.items() if value}
-    shown = dict(given) or {"protection": "off"}
+    shown = {
+        name.removesuffix("_ns").replace("_", " "): show_span(value) if "_ns" in name else value
+        for name, value in given.items()
+    } or {"protection": "off"}
     for name in given.keys() & {"max_qty", "max_net_qty"}:
         if units_of is None:
             raise click.UsageError("a quantity limit needs --units-of SYMBOL")

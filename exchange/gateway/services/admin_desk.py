@@ -24,6 +24,7 @@ from exchange.gateway.translate.admin_outcome import (
 )
 from exchange.gateway.translate.field_checks import identifier
 from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.rejected_value import with_value
 from exchange.gateway.translate.unknown_id import named_refusal
 from exchange.gateway.translate.wrong_phase import explained_refusal
 from exchange.model.codec import encode_command
@@ -99,8 +100,9 @@ class AdminDesk:
         try:
             log_index, outcome = await self._outcome(command, validate_only=validate_only)
         except ClientFault as refused:
-            named = named_refusal(refused, command)
-            raise explained_refusal(named, command, self._core.directory) from refused
+            directory = self._core.directory
+            named = named_refusal(with_value(refused, command, directory), command)
+            raise explained_refusal(named, command, directory) from refused
         answer = response()
         answer.header.CopyFrom(response_header(self._core, log_index))
         answer.poss_dup = outcome.poss_dup

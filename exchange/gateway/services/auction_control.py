@@ -95,7 +95,7 @@ class AuctionControl(MarketControl):
         except ClientFault as refused:
             if refused.field != "symbol" or refused.reason != fields.INVALID_FIELD:
                 raise
-            why = f"{request.symbol} is no index: its breaker_scope (SetTradingRules) is not MARKET"
+            why = f"{request.symbol} is not an index: its breaker_scope is not MARKET"
             raise fields.fault("symbol", why) from refused
 
     async def GetTradingState(

@@ -95,7 +95,7 @@ class TradingStatusQueries:
 
     def _followed(self, symbols: Sequence[str]) -> Iterable[int]:
         if len(symbols) > LISTED_MAX:
-            raise fault("symbols", f"{len(symbols)} names, at most {LISTED_MAX} are taken")
+            raise fault("symbols", f"{len(symbols)} names, at most {LISTED_MAX} are allowed")
         directory = self._core.directory
         found = [named_instrument(directory, symbol, "symbols").instrument_id for symbol in symbols]
         return found or [EVERY]

@@ -18,7 +18,7 @@ _TOLD = kinds_of(AdminAccepted, PhaseChanged)
 _ENDED = kinds_of(Canceled, Expired)  # counted only: a kill switch may cancel a hundred thousand
 
 
-_API_FIELDS = {
+API_FIELDS = {
     "call_grace_ns": "call_grace_s",
     "expiry_ts_ns": "expiry_time",
     "instrument": "symbol",
@@ -72,7 +72,7 @@ def refusal(number: int, at_fault: str) -> ClientFault:
     reason = RejectReason(number)
     text = reject_text(reason)
     is_field = reason is RejectReason.INVALID_FIELD
-    detail = _API_FIELDS.get(at_fault, at_fault) if is_field else at_fault
+    detail = API_FIELDS.get(at_fault, at_fault) if is_field else at_fault
     message = f"{text} ({detail})" if detail else text
     if is_field and at_fault in REQUIREMENTS:
         message = f"{detail} {REQUIREMENTS[at_fault]}"

@@ -54,7 +54,7 @@ def check_size(size: int, maximum: int) -> None:
     """Raise ClientFault MESSAGE_TOO_LARGE for a message of more than `maximum` bytes."""
     if size > maximum:
         raise ClientFault(
-            "MESSAGE_TOO_LARGE", f"a message of {size} bytes; at most {maximum} are taken"
+            "MESSAGE_TOO_LARGE", f"a message of {size} bytes; at most {maximum} are allowed"
         )
 
 
@@ -69,7 +69,7 @@ def check_strings(request: Message) -> None:
             longest = max(map(len, listed), default=0)
             if longest > STRING_BYTES_MAX and field.full_name not in LONG_STRINGS:
                 raise fault(
-                    field.name, f"{longest} characters, at most {STRING_BYTES_MAX} are taken"
+                    field.name, f"{longest} characters, at most {STRING_BYTES_MAX} are allowed"
                 )
         elif field.type == field.TYPE_MESSAGE and not isinstance(value, Mapping):
             for part in value if field.is_repeated else (value,):
@@ -138,7 +138,7 @@ def text(value: str, field: str) -> str:
     """Free text of up to 200 bytes of UTF-8."""
     size = len(value.encode())
     if size > TEXT_MAX:
-        raise fault(field, f"{size} bytes of UTF-8, at most {TEXT_MAX} are taken")
+        raise fault(field, f"{size} bytes of UTF-8, at most {TEXT_MAX} are allowed")
     return value
 
 
@@ -161,7 +161,7 @@ def timestamp_ns(value: Timestamp, field: str) -> int:
 
 def _ascii(value: str, maximum: int, field: str) -> str:
     if len(value) > maximum:
-        raise fault(field, f"{len(value)} characters, at most {maximum} are taken")
+        raise fault(field, f"{len(value)} characters, at most {maximum} are allowed")
     if not (value.isascii() and value.isprintable()):
-        raise fault(field, "only printable ASCII characters are taken")
+        raise fault(field, f"{value!r} must be printable ASCII")
     return value

@@ -258,5 +258,5 @@ async def test_files_that_cannot_be_used_are_named(tls_node: Node, certificates:
 
 @pytest.mark.parametrize("who", [{"member": "älice"}, {"operator": "a b"}, {"token": "tökèn"}])
 async def test_what_cannot_be_a_name_or_token_is_refused_at_once(who: dict[str, Any]) -> None:
-    with pytest.raises(ValueError, match=r"is no name|must be ASCII"):
+    with pytest.raises(ValueError, match=r"is not a name|must be ASCII"):
         AsyncClient("127.0.0.1:1", **who)

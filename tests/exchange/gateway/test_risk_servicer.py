@@ -228,4 +228,4 @@ async def test_a_refused_field_has_its_name_in_the_api(venue: Venue) -> None:
     index = SetIndexRequest(request_id="i", symbol="ABC", price=PX)
     got = await refused(venue.admin.SetIndex(index, metadata=OPERATOR))
     assert (got.reason, got.metadata["field"]) == ("INVALID_FIELD", "symbol")
-    assert "ABC is no index" in got.message
+    assert "ABC is not an index" in got.message

@@ -113,7 +113,7 @@ async def test_a_string_that_no_field_takes_is_refused_by_its_name(venue: Venue)
     }.items():
         told = await refused(call)
         assert (told.reason, told.metadata["field"]) == ("INVALID_FIELD", field)
-        assert "100000 characters, at most 1024 are taken" in told.message
+        assert "100000 characters, at most 1024 are allowed" in told.message
 
 
 async def test_request_id_comes_back_in_the_trailer(venue: Venue) -> None:

@@ -121,6 +121,23 @@ def test_instruments_import_and_list_as_csv(exctl):
     assert "row 4, column asset_class: 'Coin' is not one of" in errors
 
 
+def test_a_wrong_cell_has_one_error_and_an_empty_file_a_warning(exctl):
+    for noun, text, error in (
+        ("instrument", "symbol,tick\nNEW,n/a", "row 2, column tick_size: 'n/a' is not a number"),
+        ("instrument", "symbol,tick\nNÉ,1", "row 2, column symbol: 'NÉ' must be printable ASCII"),
+        ("member", "name\nA B", "row 2, column name: 'A B' must be 1 to 32 characters"),
+    ):
+        (line,) = exctl(noun, "import", "-", stdin=text, code=2).stderr.splitlines()
+        assert error in line
+    assert "has no entries" in exctl("member", "import", "-", stdin="name\n").stderr
+
+
+def test_an_imported_coin_takes_large_quantities(exctl):
+    text = "symbol,class,tick,lot\nDOGE-USD,crypto,0.00001,0.00000001"
+    assert "without base_asset" in exctl("instrument", "import", "-", stdin=text).stderr
+    assert exctl.json("instrument", "show", "DOGE-USD")["max_order_qty"] == str(10**18)
+
+
 def test_members_import_and_an_interrupted_deposit_is_not_doubled(exctl):
     text = "Member;Account;Type;Currency;Cash\nm1;;Cash;usd;1.000,50\nm1;prop;;;\n"
     assert "m1/prop can trade any amount" in exctl("member", "import", "-", stdin=text).stderr
