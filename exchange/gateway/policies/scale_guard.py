@@ -11,11 +11,15 @@ from exchange.gateway.call import Call
 from exchange.gateway.policies import Handler
 from exchange.gateway.translate.named import refuse_scaled
 
+_READS = frozenset({"GetInstrument", "GetTradingState", "ListOrders", "SubscribeIndications"})
+"""Besides market data, the calls that return the prices of the symbol they name."""
+
 
 def scale_guard(directory: Directory, method: MethodDescriptor, handler: Handler) -> Handler:
-    """A policy for market data of one symbol, and for commands that price an instrument."""
+    """A policy for calls that read or set the prices of one instrument."""
     fields = method.input_type.fields_by_name
     has_prices = method.containing_service.name == "MarketDataService" or "price" in fields
+    has_prices |= method.name in _READS
     if not (has_prices and "symbol" in fields) and method.name != "UpdateInstrument":
         return handler
 

@@ -24,7 +24,7 @@ from exchange.gateway.services.position_scan import positions_after
 from exchange.gateway.translate.api_enum import api_enum
 from exchange.gateway.translate.field_checks import fault, identifier
 from exchange.gateway.translate.header import response_header
-from exchange.gateway.translate.named import named_account, named_instrument
+from exchange.gateway.translate.named import named_account, named_instrument, refuse_scaled
 from exchange.gateway.translate.page_token import decode_page_token, encode_page_token, page_size
 from exchange.gateway.translate.reports import Reporter, terms_message
 from exchange.model.terms import NO_TERMS
@@ -56,7 +56,10 @@ class OrderQueries:
             view = await order_by_client_id(self._core, member_id, cl_ord_id)
         if view is None or member_id not in {EVERY_MEMBER, view.order.member_id}:
             raise ClientFault("UNKNOWN_ORDER", f"there is no order {order_id or cl_ord_id!r} today")
-        return pb.GetOrderResponse(header=response_header(self._core), order=self._order(view))
+        order = self._order(view)
+        if not call.knows_price_scales:
+            refuse_scaled(self._core.directory, order.symbol)
+        return pb.GetOrderResponse(header=response_header(self._core), order=order)
 
     async def ListOrders(self, request: pb.ListOrdersRequest, call: Call) -> pb.ListOrdersResponse:
         """Orders by order_id, page by page."""

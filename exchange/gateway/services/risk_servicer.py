@@ -23,7 +23,7 @@ from exchange.gateway.translate import risk as to
 from exchange.gateway.translate.admin_outcome import refusal
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.money import cash_amount
-from exchange.gateway.translate.named import named_account
+from exchange.gateway.translate.named import named_account, refuse_scaled
 from exchange.gateway.translate.orders import instrument_filter
 from exchange.gateway.translate.page_token import (
     decode_named_token,
@@ -160,6 +160,11 @@ class RiskServicer:
             qty=request.qty,
             reason=fields.text(request.reason, "reason"),
         )
+        if request.price and not call.knows_price_scales:
+            await recall(self._core, command.trade_id)
+            if trade := await self._core.query(lambda engine: engine.trade(command.trade_id)):
+                directory = self._core.directory
+                refuse_scaled(directory, directory.symbol(trade.instrument_id))
         return await self._revise(command, pb.CorrectTradeResponse, checks=request.validate_only)
 
     async def EmergencyClose(

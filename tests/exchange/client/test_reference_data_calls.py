@@ -29,3 +29,19 @@ async def test_a_client_that_assumes_nine_decimals_is_refused(alice):
         await alice.order_book("CL")
     with pytest.raises(RefusedError, match="price_offset"):
         await alice.submit_order("CL", "sell", 1, 20 * 10**9)
+
+
+async def test_such_a_client_neither_reads_nor_corrects_a_scaled_price(alice, bob, ops):
+    await alice.submit_order("CL", "buy", 1, "20", cl_ord_id="oil")
+    trade_id = (await bob.submit_order("CL", "sell", 1, "20")).reports[-1].trade_id
+    ops.metadata = tuple(pair for pair in ops.metadata if pair[0] != PRICE_SCALES_KEY)
+    for call in (
+        lambda: ops.correct_trade(trade_id, "typo", price=21 * 10**9),
+        lambda: ops.get_instrument("CL"),
+        lambda: ops.get_order(order_id=1),
+        lambda: ops.list_orders(symbol="CL"),
+        lambda: ops.trading_state("CL"),
+    ):
+        with pytest.raises(RefusedError, match="price_offset"):
+            await call()
+    await ops.bust_trade(trade_id, "needs no price")
