@@ -2,6 +2,7 @@
 
     ExchangeError
       ClientFault            the caller sent something that cannot be carried out as sent
+        WrongShard           another shard serves this request; says which
       Overloaded             a bound was reached; nothing was done, try again later
       NotServing             this node may not answer now (starting, stopping, fenced)
         NotLeader            another node leads; says which, where that is known
@@ -34,6 +35,17 @@ class ClientFault(ExchangeError):
         self.reason = reason
         self.message = message
         self.field = field
+
+
+class WrongShard(ClientFault):
+    """Another shard owns a symbol or, if there is none, the request is for the home shard."""
+
+    def __init__(self, shard: str, endpoints: tuple[str, ...], symbol: str = "") -> None:
+        what = f"{symbol[:50]} belongs to shard" if symbol else "this request is for the home shard"
+        super().__init__("WRONG_SHARD", f"{what} {shard} at {','.join(endpoints)}")
+        self.shard = shard
+        self.endpoints = endpoints
+        self.symbol = symbol
 
 
 class Overloaded(ExchangeError):

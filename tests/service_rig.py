@@ -58,6 +58,9 @@ class Venue:
         self.cleanup.push_async_callback(client.close)
         return client
 
+    def operator(self, **options):
+        return self.client(operator="root", token="root-token" if self.secure else None, **options)
+
     async def api_key(self, member="", **options):
         made = await self.admin.create_api_key(member=member, **options)
         return made.key, made.secret
@@ -121,7 +124,7 @@ async def venue(path, *names, config=None, secure=False, demo=True, node=None, *
         options = {"auth": _token_auth(path) if secure else AuthConfig(), **(node or {})}
         await rig.start_node(NodeConfig(str(path / "node"), listen="127.0.0.1:0", **options))
         cleanup.push_async_callback(rig.stop_node)
-        rig.admin = rig.client(operator="root", token="root-token" if secure else None)
+        rig.admin = rig.operator()
         if demo:
             await set_up(rig.admin)
         rig.host = await rig.start_services(*names, config=config, **defined)

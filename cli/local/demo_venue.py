@@ -79,10 +79,12 @@ async def _fund(client: AsyncClient, member: str, instruments: list[Instrument])
         return
     owner = member, portfolio.account
     scale = ROBOT_FUNDS if member in MAKERS + TAKERS else 1
-    for asset, amount in DEPOSITS.items():
-        await client.adjust_cash(
-            *owner, asset, str(amount * scale), reason=REASON, request_id=f"demo-{member}-{asset}"
-        )
+    for shard in (await client.shard_clients()).values():
+        for asset, amount in DEPOSITS.items():
+            key = f"demo-{member}-{asset}"
+            await shard.adjust_cash(
+                *owner, asset, str(amount * scale), reason=REASON, request_id=key
+            )
     for row in instruments:
         if not row.base_asset:
             quantity = SHARES * scale * row.lot_size

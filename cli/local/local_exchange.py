@@ -58,9 +58,11 @@ def read_endpoint(data: Path) -> Running | None:
         return None  # absent, or not written by us: then there is no endpoint to know
 
 
-def write_endpoint(data: Path, endpoint: str) -> None:
+def write_endpoint(data: Path, endpoint: str, **more: object) -> None:
     """Say that this process serves `data` at `endpoint`; readers see it whole or not at all."""
-    text = json.dumps({"endpoint": endpoint, "pid": os.getpid(), "data": str(data.resolve())})
+    text = json.dumps(
+        {"endpoint": endpoint, "pid": os.getpid(), "data": str(data.resolve()), **more}
+    )
     partial = data / f"{ENDPOINT_FILE}.partial"
     partial.write_text(text + "\n", "utf-8")
     partial.replace(data / ENDPOINT_FILE)

@@ -92,15 +92,15 @@ def run_cluster(
     services = ServiceProcess(data, environment(), enabled=with_services)
     try:
         return asyncio.run(
-            _watch(data, Supervisor(nodes, _tell_now, serve), services, demo_seed, bare=bare)
+            _watch(data, Supervisor(nodes, tell_now, serve), services, demo_seed, bare=bare)
         )
     finally:
         forget_endpoint(data)
         lock.release()
 
 
-# What happens to the nodes, for whoever reads it later; the rest is told once, at the start.
-def _tell_now(line: str) -> None:
+def tell_now(line: str) -> None:
+    """Print an event with its time."""
     with suppress(OSError):  # a full disk or a closed pipe here is no reason to stop all nodes
         click.echo(f"{time.strftime('%Y-%m-%d %H:%M:%S')} {line}")
 

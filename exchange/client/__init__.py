@@ -45,6 +45,7 @@ from exchange.client.errors import (
     RefusedError,
     SeqNotAvailableError,
     ServerFaultError,
+    ShardsUnconfirmedError,
     UnavailableError,
 )
 from exchange.client.local_book import BookGapError, Level, LocalBook
@@ -84,6 +85,7 @@ __all__ = [
     "ResumingStream",
     "SeqNotAvailableError",
     "ServerFaultError",
+    "ShardsUnconfirmedError",
     "Terms",
     "Tls",
     "UnavailableError",

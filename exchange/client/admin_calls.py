@@ -115,15 +115,25 @@ class AdminCalls(MarketCalls):
     """AdminService: instruments, members, accounts."""
 
     async def create_instrument(
-        self, new: Instrument, *, request_id: str | None = None
+        self, new: Instrument, *, request_id: str | None = None, shard: str = ""
     ) -> pb.CreateInstrumentResponse:
-        """Add an instrument (see `instrument`); it is CLOSED at first."""
+        """Add an instrument (see `instrument`); it is CLOSED at first.
+
+        On a venue with shards it goes to `shard`, by default to that of its underlying or else
+        the one with the fewest symbols.
+        """
+        if shard:
+            await self.place([new], shard)
         request = pb.CreateInstrumentRequest(request_id=request_id or new_id(), instrument=new)
         return await self._keyed(self._admin.CreateInstrument, request)
 
-    async def create_instruments(self, new: Iterable[Instrument]) -> list[pb.RefusedInstrument]:
+    async def create_instruments(
+        self, new: Iterable[Instrument], *, shard: str = ""
+    ) -> list[pb.RefusedInstrument]:
         """Add up to 200 instruments in one call, and return those that were refused."""
         requests = [pb.CreateInstrumentRequest(request_id=new_id(), instrument=one) for one in new]
+        if shard:
+            await self.place([one.instrument for one in requests], shard)
         batch = pb.BatchCreateInstrumentsRequest(requests=requests)
         key = requests[0].request_id if requests else ""
         answer, _ = await self._command(self._admin.BatchCreateInstruments, batch, key)

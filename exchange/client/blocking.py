@@ -6,6 +6,7 @@ Each method wraps the AsyncClient method of the same name.
 from __future__ import annotations
 
 import asyncio
+import copy
 import os
 import threading
 from collections.abc import (
@@ -218,6 +219,7 @@ class Client:
         timeout: float = TIMEOUT_S,
         serving_only: bool = True,
         followers: bool = False,
+        routed: bool = True,
     ) -> None:
         async def make() -> AsyncClient:
             return AsyncClient(
@@ -229,9 +231,12 @@ class Client:
                 timeout=timeout,
                 serving_only=serving_only,
                 followers=followers,
+                routed=routed,
             )
 
         self._thread = LoopThread()
+        self._is_view = False
+        self._shards: dict[str, Self] = {}
         try:
             self._client = self._thread.run(make())
             self._direct_calls = DirectCalls(self._client, self._thread.run)
@@ -247,10 +252,22 @@ class Client:
 
     def close(self) -> None:
         """End all calls and close the connections. Safe to call twice."""
-        self._thread.stop(self._close)
+        if not self._is_view:
+            self._thread.stop(self._close)
+
+    def shard(self, name: str) -> Self:
+        """As AsyncClient.shard."""
+        if name not in self._shards:
+            view = copy.copy(self)
+            view._is_view, view._client = True, self._thread.run(self._client.shard(name))
+            view._direct_calls = DirectCalls(view._client, self._thread.run)
+            self._shards[name] = view
+        return self._shards[name]
 
     async def _close(self) -> None:
         self._direct_calls.disconnect()
+        for view in self._shards.values():
+            view._direct_calls.disconnect()
         await self._client.close()
 
     def executions(
@@ -363,6 +380,10 @@ class Client:
 
     set_dark_rules = _blocking(AsyncClient.set_dark_rules)
     dark_book = _blocking(AsyncClient.dark_book)
+    shards = _blocking(AsyncClient.shards)
+    shard_of = _blocking(AsyncClient.shard_of)
+    add_shard = _blocking(AsyncClient.add_shard)
+    refresh_shards = _blocking(AsyncClient.refresh_shards)
     status = _blocking(AsyncClient.status)
     rules_version = _blocking(AsyncClient.rules_version)
     digest = _blocking(AsyncClient.digest)

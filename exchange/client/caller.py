@@ -23,9 +23,11 @@ from exchange.client.endpoints import (
 from exchange.client.errors import Fault, read_fault
 from exchange.client.retry import Attempts
 from exchange.client.route import Line, NeverConnects, Route, is_cancelled
+from exchange.client.shard_directory import ShardDirectory
 from exchange.client.unreached import why_unreached
 from exchange.model.instrument import NAME_PATTERN
 from exchange.model.price_scale import PRICE_SCALES_KEY, PriceScale
+from exchange.model.shards import ROUTING_KEY
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
@@ -94,7 +96,8 @@ class Caller:
     """A connection to an exchange and the way calls are made on it.
 
     Args:
-        endpoints: HOST:PORT, several with commas, or a sequence; all of one cluster.
+        endpoints: HOST:PORT, several with commas, or a sequence; all of one cluster, or of any
+            shards of one venue.
         member: whose orders, where the exchange trusts names (auth mode open).
         operator: who administrates, likewise.
         token: bearer token, where the exchange wants one.
@@ -103,6 +106,8 @@ class Caller:
         serving_only: use only nodes whose health says that they serve orders.
         followers: use any node that serves market data and reads; commands find the primary by its
             answer. `header.age_ms` of an answer tells how old it may be.
+        routed: on a venue with shards, send each call to the shards that it concerns. False talks
+            only to the cluster at `endpoints`.
 
     Raises:
         ValueError: an endpoint is not HOST:PORT, the timeout is not positive, member, operator or
@@ -120,6 +125,7 @@ class Caller:
         timeout: float = TIMEOUT_S,
         serving_only: bool = True,
         followers: bool = False,
+        routed: bool = True,
     ) -> None:
         if not timeout > 0:  # nor is NaN
             raise ValueError(f"timeout {timeout} must be more than 0 seconds")
@@ -131,14 +137,18 @@ class Caller:
                 "intercepted; give tls"
             )
         self.timeout_s = timeout
-        self._metadata: Metadata = (*_credentials(member, operator, token), (PRICE_SCALES_KEY, "1"))
+        self.shard_directory = ShardDirectory()
+        self.is_routed = routed
+        self._routing = "1" if routed else ""
+        self.metadata = (*_credentials(member, operator, token), (PRICE_SCALES_KEY, "1"))
         self._chance = random.Random()
         self._qty_decimals: dict[str, tuple[float, int]] = {}
         self._scales: dict[str, PriceScale] = {}
         service = MARKET_DATA_SERVICE if followers else ORDER_SERVICE
         # The channels belong to the event loop that runs now.
-        route = Route(
-            self.endpoints, tls, service if serving_only else "", keeps_inside=keeps_inside
+        self._health_service = service if serving_only else ""
+        route = self._root = Route(
+            self.endpoints, tls, self._health_service, keeps_inside=keeps_inside
         )
         self._has_tls = tls is not None
         self._is_open = True
@@ -165,6 +175,8 @@ class Caller:
         Who waits for an answer gets OutcomeUnknownError, or UnavailableError if it was no command.
         """
         self._is_open = False
+        for _, view in self._shard_views.values():
+            await view.close()
         if not self._is_view:
             await self._route.close()
 
@@ -175,21 +187,38 @@ class Caller:
 
     @metadata.setter
     def metadata(self, metadata: Metadata) -> None:
-        self._metadata = metadata
+        own = tuple(pair for pair in metadata if pair[0] != ROUTING_KEY)
+        self._metadata: Metadata = (*own, (ROUTING_KEY, self._routing)) if self._routing else own
+        self._shard_views: dict[str, tuple[object, Caller]] = {}
 
     def view(self, *metadata: tuple[str, str]) -> Self:
         """A client that adds metadata and shares this one's connection. It needs no closing."""
         view = copy.copy(self)
         view.metadata += metadata
-        view._is_view, view._turns = True, asyncio.Semaphore(CALLS_AT_ONCE)  # noqa: SLF001
+        view._is_view, view._turns = True, asyncio.Semaphore(CALLS_AT_ONCE)
         return view
 
     def redirected(self, endpoints: Sequence[str]) -> Self:
         """A view that calls other servers, such as the copies of a service."""
-        view = self.view()
+        view = self.with_routing(routed=False)
         view.endpoints = parse_endpoints(endpoints)
-        view._use(self._route.to(view.endpoints))  # noqa: SLF001
+        view._use(self._root.to(view.endpoints))
         return view
+
+    def with_routing(self, routed: bool) -> Self:  # noqa: FBT001
+        """A view that does, or does not, send calls to other shards."""
+        view = copy.copy(self)
+        view.is_routed, view._routing = routed, "1" if routed else ""
+        return view.view()
+
+    def on_cluster(self, endpoints: Sequence[str], routing: str, *, primary: bool = False) -> Self:
+        """A view that calls the nodes of another cluster, and sends `routing` as ROUTING_KEY."""
+        view = copy.copy(self)
+        view.endpoints = tuple(endpoints)
+        view.is_routed, view._routing = False, routing
+        service = ORDER_SERVICE if primary else self._health_service
+        view._use(self._root.to(view.endpoints, service))
+        return view.view()
 
     @property
     def line(self) -> Line:

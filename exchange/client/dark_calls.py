@@ -6,12 +6,13 @@ Dark orders are `submit_order(..., book="dark")`.
 from __future__ import annotations
 
 from exchange.api.v1 import dark_service_pb2 as pb
-from exchange.client.caller import Caller
 from exchange.client.commands import new_id
-from exchange.client.streams import Call, ResumingStream, messages_of, news
+from exchange.client.shard_routing import ShardRouting
+from exchange.client.shard_streams import routed_messages
+from exchange.client.streams import Call, ResumingStream, news
 
 
-class DarkCalls(Caller):
+class DarkCalls(ShardRouting):
     """DarkService."""
 
     async def set_dark_rules(
@@ -38,7 +39,7 @@ class DarkCalls(Caller):
         """
         request = pb.SubscribeIndicationsRequest(symbol=symbol)
 
-        def open_stream(_: int) -> Call[pb.SubscribeIndicationsResponse]:
-            return self._dark.SubscribeIndications(request, metadata=self._metadata)
+        def open_stream(via: DarkCalls, *_: object) -> Call[pb.SubscribeIndicationsResponse]:
+            return via._dark.SubscribeIndications(request, metadata=via._metadata)
 
-        return ResumingStream(messages_of(self, open_stream, 0), news)
+        return ResumingStream(routed_messages(self, open_stream, [symbol] if symbol else []), news)

@@ -19,6 +19,7 @@ from exchange.client.caller import CLIENT_CLOSED
 from exchange.client.errors import read_fault
 from exchange.client.retry import Attempts
 from exchange.client.route import Line
+from exchange.model.shards import STALE_DIRECTORY
 
 R = TypeVar("R")
 
@@ -41,7 +42,7 @@ class DirectCalls(AsyncClient):
 
     def __init__(self, client: AsyncClient, run: Callable[[Awaitable[Any]], Any]) -> None:
         vars(self).update(vars(client))
-        self._on_loop, self._run = client._command, run  # noqa: SLF001
+        self._on_loop, self._run = client._command, run
         self._in_use = threading.Lock()  # concurrent calls go through the loop
         self._changing = threading.Lock()
         self._line: Line | None = None
@@ -66,7 +67,8 @@ class DirectCalls(AsyncClient):
     ) -> tuple[Any, int]:
         name, line, began = _METHODS.get(type(request).__name__), self.line, time.monotonic()
         timeout, fault = min(self._attempt_s, self.timeout_s), None
-        if name and self._in_use.acquire(blocking=False):
+        is_direct = name and not (self.is_routed and self.shard_directory.shards)
+        if name and is_direct and self._in_use.acquire(blocking=False):
             try:
                 if self._is_connected(line):
                     return getattr(self._stub, name)(request, timeout, self._metadata), 1
@@ -77,7 +79,7 @@ class DirectCalls(AsyncClient):
                     raise
             finally:
                 self._in_use.release()
-        if fault is None:
+        if fault is None or fault.reason == STALE_DIRECTORY:
             call = self._on_loop(method, request, key, attempt_s=attempt_s, attempts=attempts)
             return cast("tuple[Any, int]", self._run(call))
         tried = Attempts(key, began + self.timeout_s, self._chance)
@@ -107,4 +109,4 @@ class DirectCalls(AsyncClient):
                 self._line, self._channel = line, line.open(api=grpc)
                 self._stub = OrderServiceStub(self._channel)
             # The public way to this state, `subscribe`, polls on a thread of its own.
-            return bool(self._channel._channel.check_connectivity_state(True) == _READY)  # noqa: SLF001, FBT003
+            return bool(self._channel._channel.check_connectivity_state(True) == _READY)  # noqa: FBT003

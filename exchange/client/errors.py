@@ -11,6 +11,7 @@ A rejected order is no exception: see `OrderOutcome.is_rejected`.
       OverloadedError          a bound of the exchange was reached; nothing was done
       UnavailableError         no endpoint answered in time; nothing was sent, or it only reads
       OutcomeUnknownError      a command was sent and its fate is not known: repeat it by its key
+      ShardsUnconfirmedError   a command for all shards is not confirmed by some; the others have it
       SeqNotAvailableError     the history does not reach back to the sequence number asked for
       ServerFaultError         the exchange failed on the request
 
@@ -21,6 +22,7 @@ where the answer carries none because no exchange made it.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -137,6 +139,24 @@ class OutcomeUnknownError(ClientError):
     def cl_ord_id(self) -> str:
         """The key, under the name that order commands give it."""
         return self.key
+
+
+class ShardsUnconfirmedError(ClientError):
+    """Some shards have not confirmed a command for all. Repeating it is safe.
+
+    Attributes:
+        shards: their names, and why not.
+        answer: of the shards that carried it out; None if none had to.
+    """
+
+    def __init__(self, shards: dict[str, str], answer: Any) -> None:
+        why = "; ".join(
+            f"{name} ({text.removeprefix(f'shard {name}: ')})" for name, text in shards.items()
+        )
+        message = f"not confirmed by shard {why}"
+        super().__init__(Fault("UNAVAILABLE", "SHARDS_UNCONFIRMED", message))
+        self.shards = shards
+        self.answer = answer
 
 
 class SeqNotAvailableError(ClientError):

@@ -8,8 +8,8 @@ import grpc
 
 from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.client.api_number import number
-from exchange.client.caller import Caller
 from exchange.client.commands import new_id
+from exchange.client.shard_routing import ShardRouting
 from exchange.model.enums import AssetClass, KillScope, Side
 
 Answer = TypeVar("Answer")
@@ -33,7 +33,7 @@ def kill_target(
     )
 
 
-class MarketCalls(Caller):
+class MarketCalls(ShardRouting):
     """AdminService: the state of the market."""
 
     async def open_session(
@@ -122,7 +122,8 @@ class MarketCalls(Caller):
         """Kill switches that are engaged, by scope and target."""
         request = pb.ListKillSwitchesRequest()
         method = self._admin.ListKillSwitches
-        return await self._pages(method, request, lambda page: page.kill_switches)
+        rows = await self._pages(method, request, lambda page: page.kill_switches)
+        return list({row.target.SerializeToString(): row for row in rows}.values())  # over shards
 
     async def cancel_all(
         self,

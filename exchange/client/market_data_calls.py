@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from exchange.api.v1 import market_data_service_pb2 as pb
-from exchange.client.caller import Caller
 from exchange.client.local_book import LocalBook
-from exchange.client.streams import Call, ResumingStream, messages_of, news
+from exchange.client.shard_routing import ShardRouting
+from exchange.client.shard_streams import routed_messages
+from exchange.client.streams import Call, ResumingStream, news
 
 
-class MarketDataCalls(Caller):
+class MarketDataCalls(ShardRouting):
     """MarketDataService."""
 
     async def order_book(self, symbol: str, *, depth: int = 0) -> pb.OrderBook:
@@ -39,11 +42,13 @@ class MarketDataCalls(Caller):
                 begun, see `ResumingStream`.
         """
 
-        def open_stream(seq: int) -> Call[pb.SubscribeTradesResponse]:
+        def open_stream(
+            via: MarketDataCalls, seq: int, _: object
+        ) -> Call[pb.SubscribeTradesResponse]:
             request = pb.SubscribeTradesRequest(symbol=symbol, start_seq=seq)
-            return self._market_data.SubscribeTrades(request, metadata=self._metadata)
+            return via._market_data.SubscribeTrades(request, metadata=via._metadata)
 
-        messages = messages_of(self, open_stream, start_seq)
+        messages = routed_messages(self, open_stream, [symbol], start_seq, is_history=True)
         return ResumingStream(messages, lambda message: list(message.trades), start_seq)
 
     async def trading_status(self, *symbols: str) -> list[pb.TradingStatus]:
@@ -64,12 +69,14 @@ class MarketDataCalls(Caller):
         connection; notices of what happened meanwhile are then missing. Raises NotFoundError if
         there is no such instrument.
         """
-        request = pb.SubscribeTradingStatusRequest(symbols=symbols)
 
-        def open_stream(_: int) -> Call[pb.SubscribeTradingStatusResponse]:
-            return self._market_data.SubscribeTradingStatus(request, metadata=self._metadata)
+        def open_stream(
+            via: MarketDataCalls, _: int, own: Sequence[str]
+        ) -> Call[pb.SubscribeTradingStatusResponse]:
+            request = pb.SubscribeTradingStatusRequest(symbols=own)
+            return via._market_data.SubscribeTradingStatus(request, metadata=via._metadata)
 
-        return ResumingStream(messages_of(self, open_stream, 0), news)
+        return ResumingStream(routed_messages(self, open_stream, symbols), news)
 
     def watch_book(self, symbol: str) -> ResumingStream[LocalBook]:
         """The displayed book after each change; always the same object, updated in place.
@@ -79,9 +86,9 @@ class MarketDataCalls(Caller):
         """
         request = pb.SubscribeOrderBookRequest(symbol=symbol)
 
-        def open_stream(_: int) -> Call[pb.SubscribeOrderBookResponse]:
-            return self._market_data.SubscribeOrderBook(request, metadata=self._metadata)
+        def open_stream(via: MarketDataCalls, *_: object) -> Call[pb.SubscribeOrderBookResponse]:
+            return via._market_data.SubscribeOrderBook(request, metadata=via._metadata)
 
         book = LocalBook(symbol)
-        messages = messages_of(self, open_stream, 0)
+        messages = routed_messages(self, open_stream, [symbol])
         return ResumingStream(messages, lambda message: [book] if book.apply(message) else [])

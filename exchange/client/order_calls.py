@@ -13,7 +13,9 @@ from exchange.client.errors import RefusedError
 from exchange.client.order_session import OrderSession
 from exchange.client.outcome import MassCancelOutcome, OrderOutcome
 from exchange.client.reference_data_calls import ReferenceDataCalls
-from exchange.client.streams import Call, ResumingStream, messages_of
+from exchange.client.shard_session import RoutedSession
+from exchange.client.shard_streams import routed_messages
+from exchange.client.streams import Call, ResumingStream
 from exchange.client.terms import Terms
 from exchange.model.enums import BookKind, OrderFlag, OrdType, Side, StpMode, TimeInForce
 from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
@@ -257,11 +259,13 @@ class OrderCalls(ReferenceDataCalls):
     ) -> AsyncGenerator[pb.SubscribeExecutionsResponse, None]:
         """As `executions`, by whole messages with their `seq`. Close it with `aclose`."""
 
-        def open_stream(seq: int) -> Call[pb.SubscribeExecutionsResponse]:
+        def open_stream(
+            via: OrderCalls, seq: int, _: object
+        ) -> Call[pb.SubscribeExecutionsResponse]:
             request = pb.SubscribeExecutionsRequest(start_seq=seq, member=member)
-            return self._orders.SubscribeExecutions(request, metadata=self._metadata)
+            return via._orders.SubscribeExecutions(request, metadata=via._metadata)
 
-        return messages_of(self, open_stream, start_seq)
+        return routed_messages(self, open_stream, (), start_seq, is_history=True)
 
     def order_session(
         self, *, cancel_on_disconnect: bool = False, reconnect: bool = True
@@ -274,13 +278,7 @@ class OrderCalls(ReferenceDataCalls):
             reconnect: False ends the session with its connection, for callers that decide
                 themselves what to send again.
         """
-        return OrderSession(
-            self,
-            self._orders,
-            self._metadata,
-            cancel_on_disconnect=cancel_on_disconnect,
-            reconnect=reconnect,
-        )
+        return RoutedSession(self, cancel_on_disconnect=cancel_on_disconnect, reconnect=reconnect)
 
     async def _base_units(self, symbol: str, qty: Number) -> int:
         check_number(qty, "quantity")

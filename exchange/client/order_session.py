@@ -128,6 +128,11 @@ class OrderSession:
             self._fail(UnavailableError(LEFT))
         await self.close()
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether the session ended with an error."""
+        return self._failure is not None
+
     async def send(self, commands: Iterable[Command]) -> list[pb.CommandResult]:
         """Carry out commands in this order; their results in the same order.
 

@@ -6,9 +6,9 @@ import time
 
 from exchange.api.v1 import reference_data_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument
-from exchange.client.caller import Caller
 from exchange.client.decimals import Number, price_units
 from exchange.client.errors import NotFoundError
+from exchange.client.shard_routing import ShardRouting
 from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
 
 INSTRUMENT_TTL_S = 60.0
@@ -16,7 +16,7 @@ INSTRUMENT_TTL_S = 60.0
 smallest units (int) where even that is too long."""
 
 
-class ReferenceDataCalls(Caller):
+class ReferenceDataCalls(ShardRouting):
     """ReferenceDataService."""
 
     async def get_instrument(self, symbol: str) -> Instrument:

@@ -16,7 +16,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import grpc
 
@@ -149,15 +149,15 @@ class Route:
         self._others: dict[tuple[str, ...], Route] = {}
         self.current = self._home()
 
-    def to(self, endpoints: tuple[str, ...]) -> Route:
+    def to(self, endpoints: tuple[str, ...], health_service: str = "") -> Route:
         """A route to other servers with the same TLS settings. It closes with this one."""
         if self._keeps_inside and (outside := first_outside(endpoints)):
             raise ValueError(f"{outside} is another machine; a token is sent there only with TLS")
-        if endpoints not in self._others:
-            self._others[endpoints] = Route(
-                endpoints, self._tls, "", keeps_inside=self._keeps_inside
-            )
-        return self._others[endpoints]
+        key = (health_service, *endpoints)
+        if key not in self._others:
+            route = Route(endpoints, self._tls, health_service, keeps_inside=self._keeps_inside)
+            self._others[key] = route
+        return self._others[key]
 
     @property
     def has_choice(self) -> bool:
@@ -327,10 +327,18 @@ class _Following:
         self._name = name
 
     def __getattr__(self, method: str) -> Any:
-        def call(*args: Any, **options: Any) -> Any:
-            line = self._route.current
-            begun = getattr(line.stub(self._name), method)(*args, **options)
-            line.hold(begun)
-            return begun
+        return _Method(self._route, self._name, method)
 
-        return call
+
+class _Method(NamedTuple):
+    """An RPC on a route. Its names let a routing client send it to another shard."""
+
+    route: Route
+    stub: str | type
+    name: str
+
+    def __call__(self, *args: Any, **options: Any) -> Any:
+        line = self.route.current
+        begun = getattr(line.stub(self.stub), self.name)(*args, **options)
+        line.hold(begun)
+        return begun

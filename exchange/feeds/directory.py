@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from exchange.engine.port import Engine
 from exchange.feeds.records import Record, Records
+from exchange.feeds.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batch import EventBatch
 from exchange.model.enums import Phase
 from exchange.model.event import (
@@ -23,9 +24,23 @@ from exchange.model.event import (
 from exchange.model.event_scan import kinds_of
 from exchange.model.instrument import Account, Instrument, Member
 from exchange.model.record_store import RecordChanged
+from exchange.model.risk_event import (
+    AccountLimitsChanged,
+    FeeScheduleChanged,
+    MemberLimitsChanged,
+    RestrictionChanged,
+)
+from exchange.model.shards import SELF, SHARED_NAMESPACES
 
+_RISK_SETTINGS = AccountLimitsChanged, MemberLimitsChanged, FeeScheduleChanged, RestrictionChanged
 DIRECTORY_KINDS = kinds_of(
-    RecordChanged, InstrumentChanged, MemberChanged, AccountChanged, PhaseChanged, KillSwitchChanged
+    RecordChanged,
+    InstrumentChanged,
+    MemberChanged,
+    AccountChanged,
+    PhaseChanged,
+    KillSwitchChanged,
+    *_RISK_SETTINGS,
 )
 
 
@@ -34,6 +49,7 @@ class Directory:
 
     def __init__(self) -> None:
         self.records = Records()
+        self.shards = ShardMap(self.records)
         self._instruments: dict[int, Instrument] = {}
         self._phases: dict[int, int] = {}
         self._members: dict[int, Member] = {}
@@ -58,17 +74,20 @@ class Directory:
         self._kill_switches = {(k.scope, k.target_id) for k in engine.kill_switches()}
         for record in engine.records():
             self.records.put(record.namespace, record.key, Record(record.value, record.version))
+        self.shards.reload()
 
     def on_batch(self, batch: EventBatch) -> None:
         """Fold one batch."""
-        for _, _, event in batch.of_kinds(DIRECTORY_KINDS):
+        for seq, _, event in batch.of_kinds(DIRECTORY_KINDS):
             match event:
                 case InstrumentChanged(instrument=instrument):
                     self._put_instrument(instrument)
                 case MemberChanged(member=member):
                     self._put_member(member)
+                    self.shards.note(seq, MEMBER, member.member_id)
                 case AccountChanged(account=account):
                     self._put_account(account)
+                    self.shards.note(seq, ACCOUNT, account.account_id)
                 case PhaseChanged(instrument_id=instrument_id, phase=phase):
                     self._phases[instrument_id] = phase
                 case KillSwitchChanged(scope=scope, target_id=target_id, engaged=1):
@@ -78,8 +97,12 @@ class Directory:
                 case RecordChanged(deleted=deleted, record=record):
                     value = None if deleted else Record(record.value, record.version)
                     self.records.put(record.namespace, record.key, value)
+                    if record.namespace in SHARED_NAMESPACES:
+                        self.shards.note(seq, record.namespace, record.key)
+                    elif record.namespace == SELF:
+                        self.shards.reload()
                 case _:
-                    pass
+                    self.shards.note(seq, RISK)
 
     def _put_instrument(self, instrument: Instrument) -> None:
         known = self._instruments.get(instrument.instrument_id)

@@ -25,7 +25,7 @@ from exchange.model.codec import RECORD_HEAD_SIZE, event_spans
 from exchange.model.enums import ExecType
 from exchange.model.event import Event, EventKind, Trade
 from exchange.model.event_scan import kinds_of
-from exchange.model.order_marks import order_marks
+from exchange.model.order_marks import PAGE_MASK, order_marks
 from exchange.model.risk_event import (
     CashAdjusted,
     PositionAdjusted,
@@ -103,7 +103,8 @@ def index_keys(batch: EventBatch) -> IndexKeys:
     for kind, owners in ((b"M", concerned.members), (b"A", concerned.accounts)):
         keys += [(KEY.pack(kind, owner, head.first_seq), b"") for owner in owners]
     keys += [
-        (KEY.pack(b"O", page, head.first_seq), slots) for page, slots, _ in order_marks(batch.raw)
+        (KEY.pack(b"O", page & PAGE_MASK, head.first_seq), slots)
+        for page, slots, _ in order_marks(batch.raw)
     ]
     for first_trade_id, _ in islice(retired_trades(batch), 1):
         keys.append((KEY.pack(b"X", 0, first_trade_id), SEQ_VALUE.pack(head.first_seq)))

@@ -53,6 +53,10 @@ class Records:
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
 
+    def count(self, namespace: str) -> int:
+        """How many records a namespace has."""
+        return len(self._spaces[namespace])
+
     def items(self, namespace: str, after: str = "") -> Iterator[tuple[str, Record]]:
         """The records of a namespace in key order. Do not await while iterating."""
         space = self._spaces[namespace]

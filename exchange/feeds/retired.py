@@ -19,7 +19,7 @@ from exchange.model.batch import EventBatch
 from exchange.model.codec import encode_batch, encode_event, event_at, event_spans
 from exchange.model.event import Accepted, Rejected, Repeated, TermsChanged
 from exchange.model.event_scan import kinds_of, newest_first
-from exchange.model.order_marks import PAGE_IDS, marked_orders, order_marks
+from exchange.model.order_marks import PAGE_IDS, PAGE_MASK, marked_orders, order_marks
 from exchange.model.retirement import RetiredRetry, TradesRetired
 from exchange.model.trade_record import TradeRecord
 from exchange.model.units import NS_PER_MS
@@ -47,7 +47,9 @@ class RetiredWork:
     def _finished(self, page: int, wanted: set[int]) -> Iterator[OrderView | None]:
         begun: dict[int, OrderView] = {}
         seq = 0
-        while wanted and (rows := self._history.order_batches(page, seq, _KEYS_AT_ONCE)):
+        while wanted and (
+            rows := self._history.order_batches(page & PAGE_MASK, seq, _KEYS_AT_ONCE)
+        ):
             seq = rows[-1][0] + 1
             for first_seq, slots in rows:
                 yield None
@@ -119,7 +121,8 @@ def _fold(
 ) -> Iterator[OrderView | None]:
     """Update `begun` from a batch; yield the orders that finish, which leave `wanted`."""
     ts_ns = batch.head.ts_ns
-    _, slots, offsets = next(marks for marks in order_marks(batch.raw) if marks[0] == page)
+    found = (marks for marks in order_marks(batch.raw) if marks[0] == page)
+    _, slots, offsets = next(found, (page, b"", b""))  # none for an id of another shard
     for slot, offset in zip(
         memoryview(slots).cast("H"), memoryview(offsets).cast("I"), strict=True
     ):

@@ -10,11 +10,12 @@ from exchange.gateway.shutdown import Shutdown
 
 
 class Call(NamedTuple):
-    """The caller, and whether the server is stopping."""
+    """The caller, and whether the server is stopping. `routing`: see `shards.ROUTING_KEY`."""
 
     principal: Principal
     shutdown: Shutdown
     knows_price_scales: bool = True
+    routing: str = ""
 
     def end_of_stream(self) -> NotServing:
         """The error with which a stream ends when the server stops or may not be read any more."""

@@ -47,6 +47,7 @@ from exchange.gateway.translate.field_checks import (
 )
 from exchange.gateway.translate.status import DETAILS_KEY, Answer, answer
 from exchange.model.price_scale import PRICE_SCALES_KEY
+from exchange.model.shards import ROUTING_KEY
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -271,7 +272,8 @@ class Dispatcher:
         if rpc.permission is None:
             raise denied(f"{rpc.name} has no rule in exchange/gateway/access/rpc_rules.py")
         require(principal, rpc.permission)
-        call = Call(principal, self._shutdown, PRICE_SCALES_KEY in metadata)
+        routing = str(metadata.get(ROUTING_KEY, ""))
+        call = Call(principal, self._shutdown, PRICE_SCALES_KEY in metadata, routing)
         return call, self._callers.enter(principal, context.peer)
 
     def _leave(self, caller: Caller | None) -> None:

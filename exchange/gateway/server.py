@@ -34,6 +34,7 @@ from exchange.api.v1 import (
     reference_data_service_pb2,
     risk_service_pb2,
     runtime_service_pb2,
+    shard_service_pb2,
 )
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig
@@ -52,6 +53,7 @@ from exchange.gateway.policies.account_scope import AccountScope
 from exchange.gateway.policies.approvals import Approvals
 from exchange.gateway.policies.kyc_gate import KycGate
 from exchange.gateway.policies.scale_guard import scale_guard
+from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.gateway.ports import Core, StatusCore
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.services.access_servicer import AccessServicer
@@ -69,6 +71,7 @@ from exchange.gateway.services.record_servicer import RecordServicer
 from exchange.gateway.services.reference_data_servicer import ReferenceDataServicer
 from exchange.gateway.services.risk_servicer import RiskServicer
 from exchange.gateway.services.runtime_servicer import RuntimeServicer
+from exchange.gateway.services.shard_servicer import ShardServicer
 from exchange.gateway.session.codec_choice import build_codec
 from exchange.gateway.session.order_codec import NATIVE, OrderCodec
 from exchange.gateway.shutdown import Shutdown
@@ -117,6 +120,7 @@ MARKET_MODULES: tuple[Any, ...] = (
     record_service_pb2,
     latency_service_pb2,
     ledger_service_pb2,
+    shard_service_pb2,
 )
 
 
@@ -201,11 +205,7 @@ class GatewayServer:
         self._ouch: OuchListener | None = None
         policies: tuple[Policy, ...] = ()
         if self._market is not None:
-            self._services += _market_services(self._market, self._codec, config, heartbeat_s)
-            self._services += self._access_services(self._market, heartbeat_s)
-            gate, approvals = KycGate(self._market), Approvals(self._market)
-            policies = gate, approvals, AccountScope(), partial(scale_guard, self._market.directory)
-            self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
+            policies = self._add_market(self._market, heartbeat_s)
         else:
             self._services += _refused_services()
         for bound in self._services:
@@ -223,6 +223,15 @@ class GatewayServer:
             reflection_pb2_grpc.add_ServerReflectionServicer_to_server(
                 ReflectionService([*names, health.SERVICE_NAME], callers), self._server
             )
+
+    def _add_market(self, core: Core, heartbeat_s: float) -> tuple[Policy, ...]:
+        self._services += _market_services(core, self._codec, self._config, heartbeat_s)
+        self._services += self._access_services(core, heartbeat_s)
+        gate, approvals, shards = KycGate(core), Approvals(core), ShardGuard(core)
+        self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
+        service = _service(shard_service_pb2, "ShardService")
+        self._services += (Bound(service, ShardServicer(core, shards), Audience.READING),)
+        return gate, approvals, AccountScope(), partial(scale_guard, core.directory), shards
 
     def _access_services(self, core: Core, heartbeat_s: float) -> tuple[Bound, ...]:
         credentials = self._credentials

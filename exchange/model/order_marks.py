@@ -13,6 +13,8 @@ if NATIVE_SCAN:
     from exchange.model.native import _scan
 
 PAGE_IDS: Final = 4096
+PAGE_MASK: Final = 0xFFFF_FFFF
+"""The bits of a page number that the event index holds. The shard number is above them."""
 
 
 def marked_orders(event: Event) -> list[OrderState]:

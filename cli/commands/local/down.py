@@ -61,9 +61,12 @@ def down_command(data: Path, wait: float) -> None:
 # Nodes of a cluster whose supervisor was killed run on; whether there were any.
 def _stop_orphans(data: Path, wait: float) -> bool:
     from cli.local.cluster_files import is_cluster, read_nodes
+    from cli.local.shard_files import is_sharded, local_shards
     from cli.local.supervisor import stop_orphans
 
-    nodes = read_nodes(data) if is_cluster(data) else []
+    shards = local_shards(data) if is_sharded(data) else []
+    clusters = [path for path in (data, *(one.data for one in shards)) if is_cluster(path)]
+    nodes = [*shards, *(node for path in clusters for node in read_nodes(path))]
     alive = [node for node in nodes if running(node.data) is not None]
     if not alive:
         return False

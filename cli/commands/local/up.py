@@ -12,6 +12,7 @@ from cli.framework import exit_codes
 from cli.framework.params import Whole
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
 from cli.local.service_process import services_notice
+from exchange.model.shard_transfer import SHARDS_MAX
 from storage.marker import MARKER_FILE
 
 
@@ -31,6 +32,11 @@ from storage.marker import MARKER_FILE
     help="First API port on 127.0.0.1; peers use PORT+100 and up. 0 picks free ports.",
 )
 @click.option("--single", is_flag=True, help="One node instead of a cluster of four.")
+@click.option(
+    "--shards",
+    type=Whole(1, SHARDS_MAX),
+    help="Split the symbols over so many clusters, 10 ports apart. A restart keeps the number.",
+)
 @click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Seed of --demo.")
@@ -41,6 +47,7 @@ def up_command(
     data: Path,
     port: int,
     single: bool,
+    shards: int | None,
     detach: bool,
     demo: bool,
     seed: int,
@@ -64,6 +71,7 @@ def up_command(
       exchange up
       exchange up --detach --port 0 --data /tmp/exchange
       exchange up --demo
+      exchange up --shards 2 --single
     """
     already = running(data)
     if already is not None:
@@ -75,16 +83,22 @@ def up_command(
         raise click.UsageError("--demo trades the demo instruments; leave --no-demo-setup out")
     from cli.local.detached import detach as run_detached
 
-    _refuse_the_other_form(data, single=single)
+    shards = _shard_count(data, shards, single=single)
+    if not shards:
+        _refuse_the_other_form(data, single=single)
     if detach:
         options = ["--single"] if single else []
-        options += ["--port", str(port)]
+        options += ["--port", str(port), *(["--shards", str(shards)] if shards else [])]
         options += ["--demo", "--seed", str(seed)] if demo else []
         options += ["--no-demo-setup"] if no_demo_setup else []
         options += ["--no-services"] if no_services else []
         code = run_detached(data, options, is_new=not _is_made(data))
         click.echo(services_notice(data), nl=False)
-        if code == exit_codes.OK and not single:
+        if code == exit_codes.OK and shards:
+            from cli.local.up_shards import tell_stopped_shards
+
+            tell_stopped_shards(data)
+        elif code == exit_codes.OK and not single:
             from cli.local.up_cluster import tell_pause, tell_stopped
 
             tell_stopped(data)
@@ -93,16 +107,24 @@ def up_command(
                 tell_pause(started.endpoint)
         sys.exit(code)
     from cli.local.up_cluster import run_cluster
+    from cli.local.up_shards import run_shards
     from cli.local.up_single import run_single
 
     run = partial(run_single if single else run_cluster, with_services=not no_services)
+    if shards:
+        run = partial(run_shards, count=shards, single=single, with_services=not no_services)
     demo_seed = seed if demo else None
     sys.exit(run(data, port, demo_seed=demo_seed, bare=no_demo_setup, log=detached_log))
 
 
 def _start_stopped(data: Path) -> int:
     from cli.local.cluster_files import is_cluster
+    from cli.local.shard_files import is_sharded
 
+    if is_sharded(data):
+        from cli.local.up_shards import start_stopped_shards
+
+        return start_stopped_shards(data)
     if not is_cluster(data):
         return exit_codes.OK
     from cli.local.up_cluster import start_stopped
@@ -112,8 +134,32 @@ def _start_stopped(data: Path) -> int:
 
 def _is_made(data: Path) -> bool:
     from cli.local.cluster_files import is_cluster
+    from cli.local.shard_files import is_sharded
 
-    return (data / MARKER_FILE).exists() or is_cluster(data)
+    return (data / MARKER_FILE).exists() or is_cluster(data) or is_sharded(data)
+
+
+def _shard_count(data: Path, wanted: int | None, *, single: bool) -> int:
+    """How many shards to run; 0 for a venue without any."""
+    from cli.local.shard_files import is_sharded, read_layout
+    from exchange.errors import OperatorFault
+
+    try:
+        layout = read_layout(data) if is_sharded(data) else None
+    except OperatorFault as fault:
+        told = f"cannot be started: {fault}"
+    else:
+        count = len(layout.shards) if layout else 1
+        if layout is None and (wanted or 1) > 1 and _is_made(data):
+            told = "holds an exchange without shards; see `exctl shard add`, or use a new directory"
+        elif (wanted or count) < count:
+            told = f"holds {count} shards, and none can be removed; start it without --shards"
+        elif layout and single and not layout.single:
+            told = "holds shards that are clusters; start it without --single"
+        else:
+            return (wanted or count) if (wanted or count) > 1 else 0
+    click.echo(f"exchange: {data} {told}", err=True)
+    sys.exit(exit_codes.REFUSED)
 
 
 def _refuse_the_other_form(data: Path, *, single: bool) -> None:

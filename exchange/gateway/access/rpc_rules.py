@@ -133,6 +133,12 @@ RULES: dict[str, dict[P, str]] = {
         P.PUBLIC: "ListServices",
         P.SERVICE: "Heartbeat HoldLease ReportAccessEvents VerifySignature",
     },
+    "ShardService": {
+        P.PUBLIC: "GetShards",
+        P.CLUSTER_ADMIN: "JoinShard SetShard",
+        P.MARKET_CONTROL: "PlaceSymbols",
+        P.SERVICE: "ReadSharedState CopySharedState",
+    },
     "SignInService": {
         P.PUBLIC: "GetSignInMethods BeginEnrolment Enrol SignIn BeginOidc FinishOidc "
         "ExchangeToken RefreshSession",

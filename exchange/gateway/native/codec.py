@@ -54,7 +54,7 @@ class NativeOrderCodec:
     ) -> SessionMessage:
         """As OrderCodec.decode."""
         self._learn(directory)
-        found = self._codec.decode(raw, member_id, session_id)
+        found = self._codec.decode(raw, member_id, session_id, bool(directory.shards.own))
         if found is None:
             return self._python.decode(
                 raw, member_id, session_id, directory, commands_max=commands_max

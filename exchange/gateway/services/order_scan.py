@@ -13,6 +13,7 @@ from exchange.errors import ClientFault
 from exchange.gateway.ports import Core
 from exchange.model.enums import OrdStatus
 from exchange.model.event import EventKind
+from exchange.model.shards import id_base, shard_number
 
 SLICE = 64
 """Orders asked for at a time: 1 or 2 ms in which the engine matches nothing."""
@@ -58,7 +59,7 @@ async def order_by_id(core: Core, member_id: int, order_id: int) -> OrderView | 
     if records and records[0].ref == order_id:
         return await _details(core, records[0], member_id, "")
     usage = await core.query(lambda engine: engine.usage())
-    if not usage.retired_ids or order_id > core.last_seq:
+    if not usage.retired_ids or order_id - id_base(shard_number(order_id)) > core.last_seq:
         return None
     view = (await core.feeds.retired.orders([order_id])).get(order_id)  # its id may have expired
     return view if view and view.last_ts_ns > usage.day_start_ns else None

@@ -48,6 +48,8 @@ def new_order(message: pb.NewOrder, member_id: int, directory: Directory) -> New
 
 def _plain_order(message: pb.NewOrder, member_id: int, directory: Directory) -> NewOrder:
     instrument = directory.instrument_by_symbol(message.symbol)
+    if instrument is None:
+        directory.shards.refuse_elsewhere(message.symbol)
     account = directory.account_by_name(member_id, message.account)
     expire_ts_ns = 0
     if message.HasField("expire_time"):
@@ -134,6 +136,8 @@ def instrument_filter(symbol: str, directory: Directory) -> int:
     if not symbol:
         return 0
     instrument = directory.instrument_by_symbol(symbol)
+    if instrument is None:
+        directory.shards.refuse_elsewhere(symbol)
     return instrument.instrument_id if instrument else unknown_id("instrument", symbol)
 
 

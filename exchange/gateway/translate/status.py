@@ -23,6 +23,7 @@ from exchange.errors import (
     NotServing,
     OutcomeUnknown,
     Overloaded,
+    WrongShard,
 )
 from exchange.feeds.subscription import HistoryGone, SlowReader
 from exchange.model.reject import RejectReason
@@ -60,6 +61,8 @@ REASONS: dict[str, StatusCode] = {
     "LOGON_EXPECTED": StatusCode.FAILED_PRECONDITION,
     "LOGON_REPEATED": StatusCode.FAILED_PRECONDITION,
     "PRICE_SCALE_REQUIRED": StatusCode.FAILED_PRECONDITION,
+    "WRONG_SHARD": StatusCode.FAILED_PRECONDITION,
+    "STALE_DIRECTORY": StatusCode.FAILED_PRECONDITION,
     "SESSION_CLOSED": StatusCode.UNAVAILABLE,
     "QUEUE_FULL": StatusCode.RESOURCE_EXHAUSTED,
     "RATE_EXCEEDED": StatusCode.RESOURCE_EXHAUSTED,
@@ -150,6 +153,9 @@ class Answer(NamedTuple):
 def answer(error: BaseException) -> Answer:
     """The status of an error. What is not the caller's fault nor foreseen is INTERNAL."""
     match error:
+        case WrongShard(reason=reason, shard=shard, endpoints=endpoints, symbol=symbol):
+            metadata = {"shard": shard, "endpoints": ",".join(endpoints), "symbol": symbol[:50]}
+            return _answer(REASONS[reason], reason, error.message, metadata)
         case ClientFault(reason=reason, message=message, field=field):
             return _answer(_code_of(reason), reason, message, field=field)
         case Overloaded(reason=reason, message=message, retry_after_ms=after):

@@ -124,6 +124,7 @@ class ClusterLink:
             token=self._token,
             tls=self._tls,
             followers=followers,
+            routed=False,
         )
 
     @property

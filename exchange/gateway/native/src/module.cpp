@@ -183,7 +183,9 @@ PyObject* positions(const std::vector<uint32_t>& numbers) {
 PyObject* decode(PyObject* object, PyObject* args) {
   PyObject* raw = nullptr;
   unsigned int member_id = 0, session_id = 0;
-  if (!PyArg_ParseTuple(args, "OII", &raw, &member_id, &session_id)) return nullptr;
+  int refers_unknown = 0;
+  if (!PyArg_ParseTuple(args, "OII|p", &raw, &member_id, &session_id, &refers_unknown))
+    return nullptr;
   Buffer buffer;
   if (!buffer.open(raw)) return nullptr;
   State& state = state_of(object);
@@ -197,6 +199,7 @@ PyObject* decode(PyObject* object, PyObject* args) {
         request.mass_cancels.clear();
         state.body.clear();
         RequestReader reader(state.names, member_id, session_id, state.body);
+        reader.refers_unknown_symbols = refers_unknown;
         taken = reader.read(buffer.bytes(), request);
       }))
     return nullptr;

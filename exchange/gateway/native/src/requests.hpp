@@ -72,6 +72,9 @@ struct WireMassCancel {
 
 class RequestReader {
  public:
+  // On a shard, Python decides whether an unknown symbol belongs to another one.
+  bool refers_unknown_symbols = false;
+
   RequestReader(const Names& names, uint32_t member_id, uint32_t session_id, Out& body)
       : names_(names),
         accounts_(names.accounts_of(member_id)),
@@ -312,6 +315,7 @@ class RequestReader {
     r.member_id = member_id_;
     r.account_id = accounts_.id(w.account);
     r.instrument_id = instrument_id(w.symbol);
+    if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
     r.side = static_cast<uint8_t>(w.side);
     r.ord_type = static_cast<uint8_t>(w.ord_type);
     r.time_in_force = static_cast<uint8_t>(w.time_in_force ? w.time_in_force : TimeInForce::DAY_);
@@ -373,6 +377,7 @@ class RequestReader {
     }
     if (!w.symbol.empty()) {
       r.instrument_id = instrument_id(w.symbol);
+      if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
       if (!r.instrument_id) r.instrument_id = kUnknownId;
     }
     record(CommandKind::MASS_CANCEL_, r);

@@ -1,0 +1,123 @@
+"""The files of a local venue with shards: DATA/shards.json, and a data directory for each shard."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import shutil
+import sys
+from pathlib import Path
+
+import msgspec
+
+from cli.local.cluster_files import PKI_DIR, LocalNode, PortTaken, is_cluster
+from cli.local.local_exchange import LOG_FILE
+from cli.local.ports import PORT_LAST, free_ports
+from cli.local.service_process import CONFIG_FILE
+from exchange.errors import OperatorFault
+from storage.marker import MARKER_FILE
+
+SHARDS_FILE, SHARDS_DIR = "shards.json", "shards"
+PORT_STEP, SHARDS_PER_BLOCK, PORT_BLOCK = 10, 10, 1000
+"""Shards are 10 ports apart. A node also uses ports 100 to 999 above its own."""
+
+
+class Row(msgspec.Struct, frozen=True):
+    """A shard and its `--port`."""
+
+    name: str
+    port: int
+
+
+class Layout(msgspec.Struct, frozen=True):
+    """The content of shards.json; the home shard is first."""
+
+    single: bool
+    shards: list[Row]
+
+
+class LocalShard(LocalNode):
+    """A shard, in the form in which `Watched` supervises a process."""
+
+    __slots__ = ()
+
+    @property
+    def config(self) -> Path:
+        """The last argument of its command."""
+        return self.directory
+
+    @property
+    def data(self) -> Path:
+        """Its data directory."""
+        return self.directory
+
+    @property
+    def log(self) -> Path:
+        """Beside the directory until that is made, since a new one must be empty."""
+        is_made = is_cluster(self.directory) or (self.directory / MARKER_FILE).exists()
+        return self.directory / LOG_FILE if is_made else self.directory.with_suffix(".log")
+
+
+def is_sharded(data: Path) -> bool:
+    """Whether a venue with shards was laid out there."""
+    return (data / SHARDS_FILE).is_file()
+
+
+def read_layout(data: Path) -> Layout:
+    """Raises OperatorFault if the file is damaged."""
+    try:
+        return msgspec.json.decode((data / SHARDS_FILE).read_bytes(), type=Layout)
+    except (OSError, msgspec.DecodeError) as error:
+        raise OperatorFault(f"{data / SHARDS_FILE}: {error}") from error
+
+
+def local_shards(data: Path) -> list[LocalShard]:
+    """The shards of `data`, home first."""
+    rows = read_layout(data).shards
+    return [LocalShard(row.name, "shard", "", "", data / SHARDS_DIR / row.name) for row in rows]
+
+
+def lay_out_shards(data: Path, count: int, port: int, *, single: bool) -> None:
+    """Create the layout, or extend it. Raises PortTaken, OperatorFault or OSError."""
+    rows: list[Row] = []
+    if is_sharded(data):
+        layout = read_layout(data)
+        rows, single = layout.shards, layout.single
+        port = rows[0].port if port else 0
+    elif data.is_dir() and any(path.name != CONFIG_FILE for path in data.iterdir()):
+        raise OperatorFault(f"{data} is not empty and holds no shards; choose a new directory")
+    if len(rows) >= count:
+        return
+    drawn = free_ports(count) if single and not port else [0] * count
+    for index in range(len(rows), count):
+        block, place = divmod(index, SHARDS_PER_BLOCK)
+        own = port + PORT_BLOCK * block + PORT_STEP * place if port else drawn[index]
+        if own > PORT_LAST:
+            raise PortTaken(f"{count} shards at --port {port} need port {own}; begin lower")
+        rows.append(Row(f"s{index + 1}", own))
+    data.mkdir(parents=True, exist_ok=True)
+    partial = data / f"{SHARDS_FILE}.partial"
+    partial.write_text(json.dumps(msgspec.to_builtins(Layout(single, rows))) + "\n", "utf-8")
+    partial.replace(data / SHARDS_FILE)
+
+
+def command_of(shard: LocalShard, layout: Layout) -> list[str]:
+    """The command that runs a shard, without its last argument."""
+    port = next(row.port for row in layout.shards if row.name == shard.name)
+    command = [sys.executable, "-P", "-m", "cli.exchange", "up", "--port", str(port)]
+    command += ["--no-demo-setup", "--no-services", *(["--single"] if layout.single else [])]
+    return [*command, "--detached-log", str(shard.log), "--data"]
+
+
+def share_secrets_key(shards: list[LocalShard]) -> None:
+    """Give every shard the home shard's key, so that API keys can sign requests on all."""
+    from exchange.node.backup.service_files import SECRETS_KEY
+
+    home, *others = (one.data / PKI_DIR if is_cluster(one.data) else one.data for one in shards)
+    key = home / SECRETS_KEY
+    if not key.exists():
+        key.touch(0o600)
+        key.write_text(secrets.token_hex(32) + "\n", "ascii")
+    for folder in others:
+        if folder.is_dir() and not (folder / key.name).exists():
+            shutil.copy(key, folder / key.name)

@@ -1,0 +1,216 @@
+"""`exchange up --shards`: supervise one `exchange up` per shard, and run the mirror."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from cli.framework import exit_codes
+from cli.local.cluster_files import PortTaken
+from cli.local.detached import environment, move_in
+from cli.local.local_exchange import forget_endpoint, running, write_endpoint
+from cli.local.service_process import ServiceProcess, services_notice
+from cli.local.shard_files import (
+    SHARDS_DIR,
+    LocalShard,
+    command_of,
+    lay_out_shards,
+    local_shards,
+    read_layout,
+    share_secrets_key,
+)
+from cli.local.supervisor import Supervisor, Watched
+from cli.local.up_cluster import SERVING_S, WATCH_S, tell_now
+from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
+from exchange.errors import OperatorFault
+from storage.errors import StorageError
+from storage.lock import DirectoryLock
+
+
+class WatchedShard(Watched):
+    """A shard's process."""
+
+    def __init__(self, shard: LocalShard, data: Path) -> None:
+        super().__init__(shard)
+        self.shard, self._layout = shard, read_layout(data)
+
+    def start(self) -> None:
+        """As Watched.start. The log moves into the directory at the first start."""
+        self._serve = command_of(self.shard, self._layout)
+        super().start()
+
+    @property
+    def endpoints(self) -> str:
+        """Where it serves; "" if it does not."""
+        found = running(self.shard.data)
+        return found.endpoint if found else ""
+
+
+def run_shards(
+    data: Path,
+    port: int,
+    *,
+    count: int,
+    single: bool,
+    demo_seed: int | None,
+    bare: bool,
+    log: Path | None,
+    with_services: bool = False,
+) -> int:
+    """Run the shards of `data` until SIGINT or SIGTERM; the exit status. See `run_cluster`."""
+    set_up_logging(log)
+    try:
+        lay_out_shards(data, count, port, single=single)
+        lock = DirectoryLock.acquire(data)
+        (data / SHARDS_DIR).mkdir(exist_ok=True)
+    except (OperatorFault, PortTaken, StorageError, OSError) as error:
+        click.echo(f"exchange: {error}", err=True)
+        return exit_codes.REFUSED
+    move_in(log, data)
+    venue = LocalVenue(data, ServiceProcess(data, environment(), enabled=with_services))
+    try:
+        return asyncio.run(venue.run(demo_seed, bare=bare))
+    finally:
+        forget_endpoint(data)
+        lock.release()
+
+
+class LocalVenue:
+    """The shards, the mirror and the services of one data directory."""
+
+    def __init__(self, data: Path, services: ServiceProcess) -> None:
+        self._data, self._services = data, services
+        self._shards = [WatchedShard(shard, data) for shard in local_shards(data)]
+        self._supervisor = Supervisor([], tell_now)
+        self._supervisor.watched += self._shards
+        self._alarms: dict[str, str] = {}
+
+    async def run(self, demo_seed: int | None, *, bare: bool) -> int:
+        """Serve until a signal; the exit status."""
+        stopping, loop = asyncio.Event(), asyncio.get_running_loop()
+        for number in (signal.SIGINT, signal.SIGTERM):
+            loop.add_signal_handler(number, stopping.set)
+        self._supervisor.start()
+        serving = loop.create_task(self._serve(demo_seed, bare=bare), name="up")
+        try:
+            while not stopping.is_set() and not serving.done():
+                self._supervisor.poll()
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(stopping.wait(), WATCH_S)
+        finally:
+            serving.cancel()
+            await asyncio.wait([serving])
+            tell_failure(serving)
+            await self._services.stop()
+            left = await asyncio.to_thread(self._supervisor.stop)
+        for name in left:
+            click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
+        return exit_codes.OK if stopping.is_set() and not left else exit_codes.REFUSED
+
+    async def _serve(self, demo_seed: int | None, *, bare: bool) -> None:
+        """Returns only if the venue cannot start."""
+        from exchange.client import AsyncClient, ClientError
+        from exchange.services.mirror.copier import run_mirror
+
+        while not all(one.endpoints or one.ended is not None for one in self._shards):  # noqa: ASYNC110 - processes tell nobody
+            await asyncio.sleep(WATCH_S)
+        up = {one.shard.name: one.endpoints for one in self._shards if one.endpoints}
+        stopped = [one.shard.name for one in self._shards if one.shard.name not in up]
+        home = self._shards[0].shard.name
+        if not up:
+            click.echo(f"exchange: shard {', '.join(stopped)} did not start", err=True)
+            return
+        first = next(iter(up.values()))
+        async with AsyncClient(first, operator="local", timeout=SERVING_S) as client:
+            known = {row.name: ",".join(row.endpoints) for row in await client.shards()}
+            if unjoined := [name for name in stopped if name not in known]:
+                click.echo(f"exchange: shard {', '.join(unjoined)} did not start", err=True)
+                return
+            if home in up:
+                share_secrets_key([one.shard for one in self._shards])
+                for name, endpoints in up.items():
+                    if known.get(name) != endpoints and (known or name != home):
+                        try:
+                            await client.add_shard(name, endpoints, home_name=home)
+                        except ClientError as error:
+                            click.echo(f"exchange: shard {name}: {error.message}", err=True)
+                            return
+            known = {one.shard.name: (known | up)[one.shard.name] for one in self._shards}
+            mirror = asyncio.create_task(run_mirror(client, self._alarm), name="mirror")
+            mirror.add_done_callback(tell_failure)
+            try:
+                await self._announce(known, stopped, demo_seed, bare=bare)
+                await mirror
+            finally:
+                mirror.cancel()
+                await asyncio.wait([mirror])
+
+    async def _announce(
+        self, shards: dict[str, str], stopped: list[str], demo_seed: int | None, *, bare: bool
+    ) -> None:
+        data, everywhere = self._data, ",".join(shards.values())
+        if not stopped:
+            await give_demo(everywhere, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S)
+        await self._services.start(next(iter(shards.values())))
+        write_endpoint(data, everywhere, shards=shards)
+        click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
+        for one in self._shards:
+            name = one.shard.name
+            state = "STOPPED" if name in stopped else "home" if one is self._shards[0] else ""
+            click.echo(f"  {name:<4} {state:<8} {shards[name]}  log {one.shard.log}")
+        click.echo(
+            f"{services_notice(data)}{try_this(everywhere, data)}"
+            f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
+        )
+        tell_stopped_shards(data)
+        if not stopped:
+            demo = asyncio.create_task(run_demo(everywhere, demo_seed, click.echo), name="demo")
+            demo.add_done_callback(tell_failure)
+            try:
+                await asyncio.wait([demo])
+            finally:
+                demo.cancel()
+
+    def _alarm(self, name: str, text: str) -> None:
+        if bool(text) != bool(self._alarms.get(name)):
+            tell_now(f"mirror: {text or f'{name}: back to normal'}")
+        self._alarms[name] = text
+
+
+def start_stopped_shards(data: Path) -> int:
+    """Start the shards and nodes of a running venue that have stopped; the exit status."""
+    from cli.local.cluster_files import is_cluster
+    from cli.local.up_cluster import start_stopped
+
+    code = exit_codes.OK
+    for shard in local_shards(data):
+        if running(shard.data) is not None:
+            code = (start_stopped(shard.data) if is_cluster(shard.data) else 0) or code
+            continue
+        one, deadline = WatchedShard(shard, data), time.monotonic() + SERVING_S
+        one.start()
+        while one.is_running() and not one.endpoints and time.monotonic() < deadline:
+            time.sleep(WATCH_S)
+        if one.endpoints:
+            click.echo(f"shard {shard.name} had stopped and runs again at {one.endpoints}")
+        else:
+            click.echo(f"shard {shard.name} does not start:\n{one.last_words()}", err=True)
+            code = exit_codes.REFUSED
+    return code
+
+
+def tell_stopped_shards(data: Path) -> None:
+    """Warn of the shards that do not run."""
+    for shard in local_shards(data):
+        if running(shard.data) is None:
+            click.echo(
+                f"exchange: shard {shard.name} IS NOT RUNNING, the others trade without it; "
+                f"{shard.log} says why. `exchange up --data {data}` tries again",
+                err=True,
+            )

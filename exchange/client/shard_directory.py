@@ -1,0 +1,54 @@
+"""A client's copy of the shard directory, shared by all its views. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from exchange.api.v1.shard_service_pb2 import Shard
+from exchange.model.shards import shard_number
+
+NAMES_KEPT = 250_000
+"""Client order ids per generation; the shard of an older one is looked up when it is needed."""
+
+
+class ShardDirectory:
+    """Empty until a node says that the venue has shards.
+
+    Attributes:
+        shards: by name, in the order of their numbers.
+        owners: the shard of each placed symbol.
+        recent: the shard of each recent client order id.
+        unconfirmed: shards that have not confirmed a change made through this client, and why.
+    """
+
+    def __init__(self) -> None:
+        self.shards: dict[str, Shard] = {}
+        self.home = ""
+        self.owners: dict[str, str] = {}
+        self.recent: dict[str, str] = {}
+        self._older: dict[str, str] = {}
+        self.unconfirmed: dict[str, str] = {}
+
+    def load(self, shards: Iterable[Shard]) -> None:
+        """Take over what a node reported."""
+        self.shards = {row.name: row for row in shards}
+        self.home = next(iter(self.shards), "")
+        self.owners = {symbol: row.name for row in self.shards.values() for symbol in row.symbols}
+
+    def owner(self, symbol: str) -> str:
+        """The shard of a symbol."""
+        return self.owners.get(symbol, self.home)
+
+    def of_id(self, order_or_trade_id: int) -> str:
+        """The shard that issued an id; home for one that none did."""
+        number = shard_number(order_or_trade_id)
+        return next((name for name, row in self.shards.items() if row.number == number), self.home)
+
+    def of_order(self, cl_ord_id: str) -> str:
+        """The shard to which this client sent an order; "" if it does not remember."""
+        return self.recent.get(cl_ord_id) or self._older.get(cl_ord_id, "")
+
+    def trim(self) -> None:
+        """Bound `recent`."""
+        if len(self.recent) > NAMES_KEPT:
+            self._older, self.recent = self.recent, {}

@@ -1,0 +1,198 @@
+"""Refuses requests that belong to another shard, and records market-wide controls.
+
+Each shard keeps the last halt or resume and the last kill switch command of every scope. The mirror
+compares those records and replays the newest on a shard that missed it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import AsyncIterator
+from contextlib import aclosing
+from functools import partial
+from typing import Any
+
+import msgspec
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import DecodeError
+from google.protobuf.message_factory import GetMessageClass
+
+from exchange.errors import ClientFault
+from exchange.gateway.access.permissions import Permission, require
+from exchange.gateway.access.principal import Principal
+from exchange.gateway.call import Call
+from exchange.gateway.policies import Handler
+from exchange.gateway.ports import Core
+from exchange.gateway.translate.admin_outcome import raise_if_refused
+from exchange.gateway.translate.field_checks import fault
+from exchange.model.codec import encode_command
+from exchange.model.enums import KillScope
+from exchange.model.record_store import ANY_VERSION, PutRecord
+from exchange.model.shards import (
+    ALREADY_SO,
+    CONTROLS,
+    HOME_ONLY,
+    MIRROR,
+    PINNED,
+    SHARED_NAMESPACES,
+    STALE_DIRECTORY,
+    SYMBOLS,
+    Control,
+    symbol_reader,
+)
+
+HALTS = ("HaltTrading", "ResumeTrading")
+CONTROL_RPCS = (*HALTS, "EngageKillSwitch", "ReleaseKillSwitch", "EmergencyClose")
+LISTING_RPCS = ("CreateInstrument", "BatchCreateInstruments", "UpdateInstrument")
+UNROUTED_SERVICES = ("ShardService", "ShardTransferService", "EventService")
+
+
+class ShardGuard:
+    """The policy. On a venue without shards it passes everything through.
+
+    Attributes:
+        listing: held while symbols are listed or placed, so that no two shards get the same one.
+    """
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self._directory = core.directory
+        self._shards = core.directory.shards
+        self._controls: dict[str, tuple[MethodDescriptor, Handler]] = {}
+        self._controlling = asyncio.Lock()
+        self.listing = asyncio.Lock()
+
+    def __call__(self, method: MethodDescriptor, handler: Handler) -> Handler:
+        """Wrap the handler of any RPC."""
+        if method.containing_service.name in UNROUTED_SERVICES or method.name == "StreamSnapshot":
+            return handler
+        name, sharded = method.name, handler
+        if name in CONTROL_RPCS:
+            self._controls[name] = method, handler
+            sharded = partial(self._control, name)
+        elif name in LISTING_RPCS:
+            sharded = partial(self._list, name, handler)
+        elif method.server_streaming and "symbol" in method.input_type.fields_by_name:
+            sharded = partial(self._until_moved, method, handler)
+
+        def guarded(request: Any, call: Call) -> Any:
+            if not self._shards.own:
+                return handler(request, call)
+            self._check(name, request, call)
+            return sharded(request, call)
+
+        return guarded
+
+    def _check(self, rpc: str, request: Any, call: Call) -> None:
+        shards, known = self._shards, call.routing
+        if known.isdecimal() and len(known) < 4 and int(known) < shards.count:  # noqa: PLR2004
+            raise ClientFault(
+                STALE_DIRECTORY, f"this venue has {shards.count} shards; call GetShards and retry"
+            )
+        if rpc in {"SubmitOrder", "MassQuote"}:
+            # The engine sees orders of a symbol that has left, so that it can recognise a retry.
+            for entry in getattr(request, "entries", ()):
+                if self._directory.instrument_by_symbol(entry.symbol) is None:
+                    shards.refuse_elsewhere(entry.symbol)
+        elif symbol := symbol_reader(rpc)(request):
+            shards.refuse_elsewhere(symbol)
+        elif rpc in HOME_ONLY or _writes_shared_record(rpc, request):
+            if known == MIRROR:
+                require(call.principal, Permission.SERVICE)
+            elif shards.own != shards.home:
+                raise shards.wrong_shard()
+        else:
+            for symbol in getattr(request, "symbols", ()):
+                shards.refuse_elsewhere(symbol)
+
+    async def _list(self, rpc: str, handler: Handler, request: Any, call: Call) -> Any:
+        async with self.listing:
+            if rpc == "UpdateInstrument":
+                self._shards.refuse_elsewhere(request.new_symbol)
+            for one in getattr(request, "requests", [request]):
+                self._shards.refuse_elsewhere(one.instrument.symbol)
+            return await handler(request, call)
+
+    async def _until_moved(
+        self, method: MethodDescriptor, handler: Handler, request: Any, call: Call
+    ) -> AsyncIterator[Any]:
+        async with aclosing(handler(request, call)) as messages:
+            async for message in messages:
+                yield message
+                # After a heartbeat, everything from before the move has been sent.
+                if self._shards.is_elsewhere(request.symbol) and _is_heartbeat(method, message):
+                    raise self._shards.wrong_shard(request.symbol)
+
+    async def _control(self, rpc: str, request: Any, call: Call) -> Any:
+        handler, scope = self._controls[rpc][1], _scope_of(rpc, request)
+        if not scope or call.routing == PINNED or getattr(request, "validate_only", False):
+            return await handler(request, call)
+        raw, operator = request.SerializeToString(), call.principal.name
+        async with self._controlling:
+            control = Control(rpc, raw, request.request_id, operator, time.time_ns())
+            try:
+                response = await handler(request, call)
+            except ClientFault as refusal:
+                if refusal.reason in ALREADY_SO:
+                    await self._remember(scope, control)
+                raise
+            if not response.poss_dup or self._last(scope) is None:
+                await self._remember(scope, control)
+            return response
+
+    async def replay(self, scope: str, value: bytes, call: Call) -> None:
+        """Carry out a control that another shard recorded, unless this one has a newer one."""
+        try:
+            control = msgspec.json.decode(value, type=Control)
+            method, handler = self._controls[control.rpc]
+            request = GetMessageClass(method.input_type).FromString(control.request)
+        except (msgspec.DecodeError, DecodeError, KeyError, UnicodeDecodeError):
+            raise fault("records", f"{CONTROLS}/{scope} is not a market-wide control") from None
+        async with self._controlling:
+            last = self._last(scope)
+            if last and (last.request_id == control.request_id or last.ts_ns >= control.ts_ns):
+                return
+            try:
+                await handler(request, call._replace(principal=Principal("", control.operator)))
+            except ClientFault as refusal:
+                if refusal.reason not in {*ALREADY_SO, "HALTED_UNTIL_NEXT_DAY"}:
+                    raise
+            await self._remember(scope, control)
+
+    def _last(self, scope: str) -> Control | None:
+        return self._directory.records.decoded(CONTROLS, scope, Control)
+
+    async def _remember(self, scope: str, control: Control) -> None:
+        last = self._last(scope)
+        if last and last.request_id == control.request_id:
+            return
+        if last and last.ts_ns >= control.ts_ns:  # that one came from a clock that is ahead
+            control = msgspec.structs.replace(control, ts_ns=last.ts_ns + 1)
+        by = secrets.token_hex(12), control.operator
+        command = PutRecord(ANY_VERSION, CONTROLS, scope, msgspec.json.encode(control), *by)
+        raise_if_refused(await self._core.submit(encode_command(command), 1))
+
+
+def _scope_of(rpc: str, request: Any) -> str:
+    """The key of a market-wide control; "" for one that concerns a single shard."""
+    if rpc in HALTS:
+        return "" if request.symbol else f"halt/{request.asset_class}"
+    if rpc == "EmergencyClose":
+        return f"kill/{KillScope.MARKET.value}//"
+    target = request.target
+    if target.scope in {KillScope.SESSION, KillScope.INSTRUMENT}:
+        return ""
+    return f"kill/{target.scope}/{target.member}/{target.account}"
+
+
+def _writes_shared_record(rpc: str, request: Any) -> bool:
+    is_write = rpc in {"PutRecord", "DeleteRecord"}
+    return is_write and request.namespace in SHARED_NAMESPACES and request.namespace != SYMBOLS
+
+
+def _is_heartbeat(method: MethodDescriptor, message: Any) -> bool:
+    if isinstance(message, bytes):
+        message = GetMessageClass(method.output_type).FromString(message)
+    return bool(message.heartbeat)

@@ -1,0 +1,1 @@
+"""Copies what all shards share from the home shard to the others."""

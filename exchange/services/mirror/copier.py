@@ -1,0 +1,220 @@
+"""Keeps every shard's copy of the shared state up to date, and spreads market-wide controls.
+
+It stores nothing: after a start or any failure it compares everything, and then follows changes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from exchange.api.v1 import shard_service_pb2 as pb
+from exchange.api.v1.admin_service_pb2 import Member
+from exchange.api.v1.record_service_pb2 import Record
+from exchange.api.v1.shard_service_pb2_grpc import ShardServiceStub
+from exchange.client import AsyncClient, ClientError
+from exchange.model.shards import (
+    CONTROLS,
+    COPIED,
+    MIRROR,
+    ROWS_MAX,
+    SHARED_NAMESPACES,
+    Control,
+    Progress,
+)
+
+ROUND_S = 0.5
+CALL_S = 3.0
+"""A shard that does not answer for so long is reported as down. A failover is shorter."""
+
+REQUEST_BYTES_MAX = 500_000
+REASON = "copied from the home shard"
+
+Alarm = Callable[[str, str], None]
+"""Sets the text of a named alarm; "" clears it."""
+
+
+async def run_mirror(client: AsyncClient, alarm: Alarm) -> None:
+    """Run until cancelled. `client` may point at any shard."""
+    directory, followed = client.shard_directory, set[str]()
+    controls = Controls(client, alarm)
+    async with asyncio.TaskGroup() as group:
+        while True:
+            try:
+                if not directory.shards or await _has_changed(client):
+                    await client.refresh_shards()
+            except ClientError as error:
+                alarm("directory", error.message)
+            else:
+                alarm("directory", "")
+            for name in directory.shards.keys() - followed:
+                followed.add(name)
+                group.create_task(controls.follow(name))
+                if name != directory.home:
+                    group.create_task(Copier(client, name, alarm).run())
+            await asyncio.sleep(ROUND_S)
+
+
+async def _has_changed(client: AsyncClient) -> bool:
+    known = client.shard_directory
+    status = await _view(client, known.home).shard_status()
+    return [row.endpoints for row in status.shards] != [
+        row.endpoints for row in known.shards.values()
+    ]
+
+
+def _view(client: AsyncClient, name: str) -> AsyncClient:
+    view = client.pinned(name, MIRROR)
+    view.timeout_s = CALL_S
+    return view
+
+
+class Copier:
+    """Copies from the home shard to one other."""
+
+    def __init__(self, client: AsyncClient, name: str, alarm: Alarm) -> None:
+        self._client, self._name, self._alarm = client, name, alarm
+        self._reported: Progress | None = None
+
+    @property
+    def _home(self) -> AsyncClient:
+        return _view(self._client, self._client.shard_directory.home)
+
+    @property
+    def _shard(self) -> AsyncClient:
+        return _view(self._client, self._name)
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        while True:
+            try:
+                await self._follow(await self._copy_all())
+            except ClientError as error:
+                self._alarm(self._name, f"shard {self._name} is not updated: {error.message}")
+                with suppress(ClientError):  # the home shard is down, and the alarm says so
+                    await self._report(Progress(0, error.message[:300]))
+                await asyncio.sleep(ROUND_S)
+
+    async def _follow(self, seq: int) -> None:
+        while True:
+            await self._report(Progress(seq))
+            self._alarm(self._name, "")
+            request = pb.ReadSharedStateRequest(after_seq=seq)
+            changes = await self._home.api(ShardServiceStub).ReadSharedState(request)
+            if changes.needs_full_copy:
+                return
+            state = changes.state  # sent even if empty, to notice a shard that is down
+            await self._send(members=state.members, accounts=state.accounts)
+            await self._send_records("records", state.records)
+            await self._send_records("deleted", state.deleted)
+            if changes.risk_changed:
+                await self._copy_risk_settings()
+            seq = changes.seq
+
+    async def _copy_all(self) -> int:
+        """Compare everything; returns the sequence number from which to follow."""
+        home, shard = self._home, self._shard
+        await self._send()  # it may be down, or another cluster
+        if self._reported and self._reported.problem:
+            await self._report(Progress())
+        seq = (await home.shard_status()).shared_seq
+        for namespace in SHARED_NAMESPACES:  # revocations first
+            there = {row.key: row for row in await shard.list_records(namespace)}
+            rows = await home.list_records(namespace)
+            stale = [row for row in rows if there.pop(row.key, Record()).value != row.value]
+            await self._send_records("records", stale)
+            await self._send_records("deleted", there.values())
+        accounts = await home.list_accounts()
+        members = {
+            row.name: Member(name=row.name, standing=row.standing, lei=row.lei)
+            for row in await home.list_members()
+        }
+        for start in range(0, len(accounts), ROWS_MAX):
+            part = accounts[start : start + ROWS_MAX]
+            await self._send(members=[members[row.member] for row in part], accounts=part)
+        await self._copy_risk_settings()
+        return seq
+
+    async def _send(self, **rows: Any) -> None:
+        request = pb.CopySharedStateRequest(shard=self._name, state=pb.SharedState(**rows))
+        await self._shard.api(ShardServiceStub).CopySharedState(request)
+
+    async def _send_records(self, field: str, records: Iterable[Record]) -> None:
+        part, size = list[Record](), 0
+        for record in records:
+            part.append(record)
+            size += record.ByteSize()
+            if len(part) == ROWS_MAX or size > REQUEST_BYTES_MAX:
+                await self._send(**{field: part})
+                part, size = [], 0
+        if part:
+            await self._send(**{field: part})
+
+    async def _copy_risk_settings(self) -> None:
+        shard = self._shard
+        wanted, there = await self._home.risk_settings(), await shard.risk_settings()
+        for row in _differing(wanted.account_limits, there.account_limits, "member", "account"):
+            await shard.set_account_limits(row.member, row.account, row)
+        for row in _differing(wanted.member_limits, there.member_limits, "member"):
+            await shard.set_member_limits(row.member, row)
+        for row in _differing(wanted.fee_schedules, there.fee_schedules, "symbol", "tier"):
+            if not row.symbol:
+                await shard.set_fee_schedule(row)
+        for row in wanted.restrictions:
+            if not row.symbol and row not in there.restrictions:
+                await shard.add_restriction(row, REASON)
+        for row in there.restrictions:
+            if not row.symbol and row not in wanted.restrictions:
+                await shard.remove_restriction(row, REASON)
+
+    async def _report(self, progress: Progress) -> None:
+        if progress != self._reported:
+            self._reported = None
+            await self._home.put_record(COPIED, self._name, msgspec.json.encode(progress))
+            self._reported = progress
+
+
+def _differing(wanted: Sequence[Any], there: Sequence[Any], *keys: str) -> list[Any]:
+    """The rows to write; one that only `there` has is blanked."""
+    rest = {tuple(getattr(row, key) for key in keys): row for row in there}
+    rows = [
+        row for row in wanted if rest.pop(tuple(getattr(row, key) for key in keys), None) != row
+    ]
+    blanks = [(row, type(row)(**dict(zip(keys, key, strict=True)))) for key, row in rest.items()]
+    return rows + [blank for row, blank in blanks if row != blank]
+
+
+class Controls:
+    """Replays the newest market-wide halt and kill switch commands on shards that missed them."""
+
+    def __init__(self, client: AsyncClient, alarm: Alarm) -> None:
+        self._client, self._alarm = client, alarm
+        self._newest: dict[str, tuple[Control, Record]] = {}
+
+    async def follow(self, name: str) -> None:
+        """Read one shard's controls and bring it the others', until cancelled."""
+        while True:
+            try:
+                await self._round(name, _view(self._client, name))
+            except (ClientError, msgspec.DecodeError) as error:
+                self._alarm(f"controls {name}", f"halts and kill switches of shard {name}: {error}")
+            else:
+                self._alarm(f"controls {name}", "")
+            await asyncio.sleep(ROUND_S)
+
+    async def _round(self, name: str, shard: AsyncClient) -> None:
+        there: dict[str, str] = {}
+        for record in await shard.list_records(CONTROLS):
+            control = msgspec.json.decode(record.value, type=Control)
+            there[record.key] = control.request_id
+            if record.key not in self._newest or self._newest[record.key][0].ts_ns < control.ts_ns:
+                self._newest[record.key] = control, record
+        for control, record in sorted(self._newest.values(), key=lambda row: row[0].ts_ns):
+            if there.get(record.key) != control.request_id:
+                state = pb.SharedState(records=[record])
+                request = pb.CopySharedStateRequest(shard=name, state=state)
+                await shard.api(ShardServiceStub).CopySharedState(request)

@@ -1,0 +1,83 @@
+"""A venue of several single-node shards and its mirror, all on the test's event loop."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack, asynccontextmanager
+
+from msgspec.structs import replace
+
+from cli.local.demo_setup import set_up
+from cli.local.ports import free_port
+from exchange.config.node_config import AuthConfig, NodeConfig
+from exchange.gateway.access.sealed_secrets import create_key_file
+from exchange.services.mirror.copier import run_mirror
+from tests.service_rig import Venue, _raise_failures, _token_auth
+
+
+class ShardedVenue(Venue):
+    """The home shard, s1. `shards` has a Venue for every shard, this one included."""
+
+    def __init__(self, path, cleanup, secure):
+        super().__init__(path, cleanup, secure)
+        self.shards, self.alarms, self.mirror = {}, {}, None
+
+    async def start_cluster(self, name, **options):
+        """An empty node that can become a shard."""
+        shard = self.shards[name] = (
+            Venue(self.path, self.cleanup, self.secure) if self.shards else self
+        )
+        auth = _token_auth(self.path) if self.secure else AuthConfig()
+        create_key_file(self.path / "secrets.key")
+        auth = replace(auth, secrets_key_file=str(self.path / "secrets.key"))
+        listen = f"127.0.0.1:{free_port()}"
+        await shard.start_node(
+            NodeConfig(str(self.path / name), listen=listen, auth=auth, **options)
+        )
+        shard.is_up = True
+        self.cleanup.push_async_callback(self.stop_shard, name)
+        shard.admin = shard.operator(routed=shard is self)
+        return shard
+
+    async def stop_shard(self, name):
+        shard = self.shards[name]
+        if shard.is_up:
+            shard.is_up = False
+            await shard.stop_node()
+
+    async def start_shard(self, name):
+        shard = self.shards[name]
+        await shard.start_node(shard.node.config)
+        shard.is_up = True
+
+    def start_mirror(self):
+        self.mirror = asyncio.create_task(run_mirror(self.operator(), self.alarms.__setitem__))
+        self.cleanup.push_async_callback(self.stop_mirror)
+
+    async def stop_mirror(self):
+        self.mirror.cancel()
+        await asyncio.wait([self.mirror])
+        assert self.mirror.cancelled(), self.mirror.exception()
+
+
+@asynccontextmanager
+async def sharded(
+    path, *names, count=2, config=None, secure=False, demo=True, node=None, **defined
+):
+    """Shards s1, s2, ... with the demo's ABC on s1 and XYZ on s2, and any services on s1."""
+    async with AsyncExitStack() as cleanup:
+        rig = ShardedVenue(path, cleanup, secure)
+        for number in range(1, count + 1):
+            shard = await rig.start_cluster(f"s{number}", **(node or {}))
+            if number > 1:
+                await rig.admin.add_shard(f"s{number}", shard.endpoint)
+        rig.start_mirror()
+        if demo:
+            await set_up(rig.admin)
+        rig.host = await rig.start_services(*names, config=config, **defined)
+        _raise_failures(rig.host)
+        yield rig
+        await rig.host.watch(0)
+        _raise_failures(rig.host)
+    faults = [fault for shard in rig.shards.values() for fault in shard.faults]
+    assert not faults, faults
