@@ -19,6 +19,7 @@ class EventBatch:
 
     def __init__(self, raw: bytes) -> None:
         self.raw = raw
+        self._kinds: int | None = None
         self._events: list[EventRecord] | None = None
         self._by_command: dict[int, list[EventRecord]] | None = None
 
@@ -37,16 +38,20 @@ class EventBatch:
     @cached_property
     def overview(self) -> event_scan.Overview:
         """What the feeds ask of it, told without making events."""
-        return event_scan.overview(self)
+        found = event_scan.overview(self)
+        self._kinds = found.kinds
+        return found
 
     @property
     def kinds(self) -> int:
         """The kinds of event that are in it, one bit a kind."""
-        return self.overview.kinds
+        if self._kinds is None:  # a service needs no overview, which costs far more
+            self._kinds = event_scan.scanned_kinds(self) or self.overview.kinds
+        return self._kinds
 
     def of_kinds(self, wanted: event_scan.Kinds) -> list[EventRecord]:
         """The events of the kinds that `event_scan.kinds_of` gave; the others cost nothing."""
-        return event_scan.select(self, wanted) if self.overview.kinds & wanted.mask else []
+        return event_scan.select(self, wanted) if self.kinds & wanted.mask else []
 
     @property
     def by_command(self) -> dict[int, list[EventRecord]]:

@@ -160,6 +160,12 @@ def kinds_of(*events: type) -> Kinds:
     )
 
 
+def scanned_kinds(batch: Events) -> int:
+    """`overview(batch).kinds` from the record heads alone; 0 if the scanner cannot tell."""
+    found = _scan.kinds(batch.raw) if NATIVE_SCAN else None
+    return int.from_bytes(found or b"", "little")
+
+
 def overview(batch: Events) -> Overview:
     """What the feeds ask of every batch; `EventBatch.overview` keeps it."""
     found = _scan.overview(batch.raw) if NATIVE_SCAN else None

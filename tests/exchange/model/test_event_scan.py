@@ -40,6 +40,7 @@ def _agree(raw: bytes) -> None:
         assert EventBatch(raw).of_kinds(wanted) == expected
     batch = EventBatch(raw)
     assert event_scan.overview(batch) == event_scan.overview_plain(batch)
+    assert EventBatch(raw).kinds == batch.overview.kinds
     noted = _noted(level_notes(), [batch, batch])
     assert noted == _noted(PlainLevelNotes(), [batch, batch])
     for notes in (level_notes(), PlainLevelNotes()):

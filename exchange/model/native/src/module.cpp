@@ -310,6 +310,18 @@ bool look_over(std::string_view data, Overview& found) {
   return batch.each([&](const Record& r) { return found.take(batch, r); });
 }
 
+PyObject* kinds(PyObject*, PyObject* raw) {
+  std::string_view data;
+  if (!bytes(raw, data)) return nullptr;
+  std::array<uint8_t, 32> found{};
+  auto mark = [&](const Record& r) {
+    found[static_cast<size_t>(r.kind / 8)] |= static_cast<uint8_t>(1u << (r.kind % 8));
+    return true;
+  };
+  if (!Batch(data).each(mark)) Py_RETURN_NONE;
+  return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(found.data()), std::ssize(found));
+}
+
 PyObject* overview(PyObject*, PyObject* raw) {
   std::string_view data;
   if (!bytes(raw, data)) return nullptr;
@@ -403,6 +415,7 @@ PyMethodDef methods[] = {
     {"order_marks", order_marks, METH_O, "Where orders begin and end, by page of ids."},
     {"select", select, METH_VARARGS, "Where records of the wanted kinds stand."},
     {"excerpts", excerpts, METH_VARARGS, "Records of a stretch by whose they are, and its end."},
+    {"kinds", kinds, METH_O, "The kinds of event in a batch, one bit a kind."},
     {"overview", overview, METH_O, "What the feeds ask of every batch, at once."},
     {"pack", pack, METH_O, "The batch as it is stored, in fewer bytes."},
     {"unpack", unpack, METH_O, "The batch of what `pack` made."},
