@@ -43,8 +43,9 @@ class Bar(NamedTuple):
 
     @property
     def vwap(self) -> int:
-        """The average price, rounded half up."""
-        return (2 * self.notional + self.volume) // (2 * self.volume) if self.volume else 0
+        """The average price, rounded half up. An adjusted volume is rounded, hence the bounds."""
+        mean = (2 * self.notional + self.volume) // (2 * self.volume) if self.volume else 0
+        return min(max(mean, self.low), self.high)
 
 
 def bar_of(start_ns: int, ticks: Sequence[Tick]) -> Bar:

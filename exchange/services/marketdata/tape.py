@@ -134,12 +134,14 @@ class Tape:
         width = max(width for width in _FINER if not interval % width)
         start, end = start - start % interval, end + -end % interval
         bars = self.bars(number, width, start, end, backwards=backwards)
-        query = "SELECT last_trade_id, price, qty FROM adjustments WHERE instrument = ?"
-        factors = list(self._db.execute(query, (number,))) if adjust else []
-        if factors:
+        if adjust and (factors := self._factors(number)):
             bars = (self._adjusted(number, width, bar, factors) for bar in bars)
         for bucket, group in groupby(bars, lambda bar: bar.start_ns // interval):
             yield merged(bucket * interval, sorted(group))
+
+    def _factors(self, number: int) -> list[tuple[int, str, str]]:
+        query = "SELECT last_trade_id, price, qty FROM adjustments WHERE instrument = ?"
+        return list(self._db.execute(query, (number,)))
 
     def _adjusted(self, number: int, width: int, bar: Bar, by: list[tuple[int, str, str]]) -> Bar:
         straddles = any(bar.first_trade_id <= last < bar.last_trade_id for last, _, _ in by)
@@ -161,15 +163,18 @@ class Tape:
             self._db.execute("INSERT INTO adjustments VALUES (?,?,?,?)", row)
 
     def since(self, number: int, start: int) -> Bar:
-        """One bar for all trades from a time on."""
-        bars: list[Bar] = []
+        """One bar for all trades from a time on, adjusted for the corporate actions since."""
+        bars: list[tuple[int, Bar]] = []
         end = TIMESTAMP_MAX_NS
         for width in reversed(_FINER):
-            bars[:0] = self.bars(number, width, start, end)
+            bars[:0] = [(width, bar) for bar in self.bars(number, width, start, end)]
             end = start + -start % width
         for bar in self.bars(number, SECOND, start - start % SECOND, start):
-            bars[:0] = [one for one in self._parts(number, SECOND, bar) if one.start_ns >= start]
-        return merged(start, bars)
+            bars[:0] = [(0, p) for p in self._parts(number, SECOND, bar) if p.start_ns >= start]
+        factors = self._factors(number) if bars else []
+        if factors := [one for one in factors if one[0] >= bars[0][1].first_trade_id]:
+            return merged(start, (self._adjusted(number, *pair, factors) for pair in bars))
+        return merged(start, (bar for _, bar in bars))
 
     def last(self, number: int) -> tuple[int, int]:
         """Price and quantity of the newest lit trade that stands; zeros if there is none."""

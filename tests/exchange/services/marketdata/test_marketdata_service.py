@@ -11,7 +11,8 @@ from exchange.client import ClientError, Terms, instrument
 from exchange.model.enums import BreakerScope, OrderFlag, Phase
 from exchange.model.event_scan import NATIVE_SCAN
 from exchange.services.marketdata import service
-from exchange.services.marketdata.adjustments import adjustment_record
+from exchange.services.marketdata.adjustments import adjusted, adjustment_record
+from exchange.services.marketdata.candles import bar_of
 from tests.service_rig import eventually, venue
 
 USD = 10**9
@@ -118,11 +119,18 @@ async def test_indices_stay_continuous_over_corporate_actions(v):
     await v.admin.open_session("ABC")
     await trade(v, 10, "60")
     assert await values() == ["115.5", "1224"]
+    (found,) = await v.alice.statistics("ABC")
+    assert ohlcv(found.rolling) == ohlcv(found.day) == (50, 60, 50, 60, 30)
     records = v.context("marketdata").records
     await eventually(lambda: b'"1":"200"' in records.get("marketdata.index", "CAP").value)
     assert (await v.admin.define_index("PRICE", ["XYZ"])).value == "1224"
     await v.admin.delete_index("CAP")
     assert await values() == ["1224"]
+
+
+def test_an_adjusted_vwap_stays_within_the_prices():
+    bar = adjusted(bar_of(0, [(1, 300, 15, 1, None)]), Fraction(2, 3), Fraction(3, 2))
+    assert (bar.close, bar.vwap, bar.volume, bar.notional) == (200, 200, 22, 4500)
 
 
 async def test_an_index_trips_the_market_wide_breaker(v):
