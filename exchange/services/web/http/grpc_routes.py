@@ -14,7 +14,7 @@ from exchange.client import new_id
 from exchange.gateway.access.rpc_rules import permission_of
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import BODY_METHODS, ROUTES, Route
-from exchange.services.web.problems import Problem
+from exchange.services.web.problems import Problem, invalid
 
 
 def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str = "") -> None:
@@ -37,8 +37,9 @@ def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str
     async def answer(call: Call, fields: dict[str, Any]) -> object:
         if method not in BODY_METHODS:
             fields = {name: _from_query(known.get(name), text) for name, text in fields.items()}
+        document = _for_message(target.input_type, msgspec.to_builtins(fields))
         try:
-            request: Any = json_format.ParseDict(msgspec.to_builtins(fields), request_class())
+            request: Any = json_format.ParseDict(document, request_class())
         except json_format.ParseError as error:
             raise Problem(400, "INVALID_FIELD", str(error)) from None
         if key_field and not request.request_id:
@@ -52,6 +53,23 @@ def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str
     names = (rpc, f"The gRPC method {owner}.{rpc}.")
     types = (target.input_type, target.output_type)
     ROUTES.append(Route(method, path, permission, *names, *types, answer, key_field=key_field))
+
+
+def _for_message(message: Any, given: dict[str, Any]) -> dict[str, Any]:
+    """Refuse unknown fields by name, and take whole JSON numbers where decimals are strings."""
+    known = {field.json_name: field for field in message.fields}
+    document = {}
+    for name, value in given.items():
+        field = known.get(name) or message.fields_by_name.get(name)
+        if field is None:
+            raise invalid(name[:40], f"unknown field; the fields are {', '.join(known) or 'none'}")
+        nested = field.message_type
+        document[name] = value
+        if type(value) is int and field.type == field.TYPE_STRING:
+            document[name] = str(value)
+        elif isinstance(value, dict) and nested and not field.is_repeated:
+            document[name] = _for_message(nested, value)
+    return document
 
 
 def _from_query(field: FieldDescriptor | None, text: str) -> object:

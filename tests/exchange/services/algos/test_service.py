@@ -29,6 +29,9 @@ async def test_life_of_a_parent_over_rest(tmp_path):
         order |= {"strategy": "iceberg", "displayQty": "10", "variance": "0"}
         key = (await http.post("/algos/parents", order))["parent"]["parentId"]
         assert (await http.post("/algos/parents", order))["parent"]["parentId"] == key
+        assert (await http.post("/algos/parents", order | {"qty": 100}))["parent"]["qty"] == "100"
+        problem = await http.post("/algos/parents", order | {"size": "7"}, status=400)
+        assert problem["field"] == "size"
         await http.post("/algos/parents", order | {"qty": "7"}, status=409)
         assert await refusal(Algos(bob).call("CancelParent", parent_id=key)) == "NOT_FOUND"
         assert not (await Algos(bob).call("ListParents")).parents
