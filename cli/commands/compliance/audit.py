@@ -80,7 +80,9 @@ def trail(app: App, /, limit: int, everything: bool, **filters: Any) -> None:
     for name in COLUMNS:
         if app.output.form == "csv" or not rows or any(map(attrgetter(name), rows)):
             columns[name] = lambda row, name=name: getattr(row, name) or None
-    app.output.rows("records", rows[::-1], columns)
+    rows.reverse()
+    rows.sort(key=lambda row: row.time.ToNanoseconds())
+    app.output.rows("records", rows, columns)
 
 
 @audit.command(cls=Verb)
