@@ -8,6 +8,7 @@ Exits with 1 on a violation and keeps that run's directory. Results go to `var/c
     python -m chaos netns --faults 30            each node in a network namespace; needs root
     python -m chaos single --kills 200 --seed 7  one node, kill -9
     python -m chaos behind --commands 10000000   a standby that lacks them gets in sync again
+    python -m chaos day --shards 2 --seed 1      a trading day; all records of its trades must agree
     python -m chaos scenarios knight tokyo       failures of real exchanges, by name; none = all
 """
 
@@ -40,7 +41,14 @@ from chaos.rig import namespaces, shim
 from chaos.runs import behind, cluster_run, dr_move, kill9, report, soak
 from chaos.runs.scenarios import SCENARIOS
 
-S = TypeVar("S", cluster_run.ClusterSummary, kill9.Summary, dr_move.DrSummary, behind.BehindSummary)
+S = TypeVar(
+    "S",
+    cluster_run.ClusterSummary,
+    kill9.Summary,
+    dr_move.DrSummary,
+    behind.BehindSummary,
+    report.DaySummary,
+)
 RESULT = Path("var/chaos/latest.json")
 DR_MOVE = {
     "cme": "CME 27 November 2025: a site was lost for ten hours, the other one was not used.",
@@ -50,6 +58,9 @@ NAMES = (*SCENARIOS, *DR_MOVE)
 FAILOVERS = 50
 DRAWN = 40
 SINGLE_KILLS = 50
+DAY_SHARDS_MAX = 8
+DAY_ROUNDS_MIN = 3
+"""One in each auction, and one between them."""
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -66,6 +77,8 @@ def main(arguments: list[str] | None = None) -> int:
         return _cluster("soak", soak.rounds(options.minutes, _tell), options.seed, options.output)
     if options.kind == "behind":
         return _behind(options.commands, options.day, options.output)
+    if options.kind == "day":
+        return _day(options)
     if options.kind == "scenarios":
         return _scenarios(options.names or NAMES, options.seed, options.output)
     return _all(options.failovers, options.faults, options.seed, options.output)
@@ -177,6 +190,18 @@ def _behind(commands: int, day: int, output: Path) -> int:
     return _run("behind", head, work, report.behind_table, output)
 
 
+def _day(options: argparse.Namespace) -> int:
+    try:
+        from chaos.day import run  # noqa: PLC0415 - needs extras
+    except ImportError as error:
+        _tell(f"the day needs the services: pip install 'lockstep-exchange[all]' ({error})")
+        return 1
+    seed, shards = options.seed, options.shards
+    work = functools.partial(run.run, seed=seed, shards=shards, rounds=options.rounds, tell=_tell)
+    head = f"a trading day on {shards} shard{'s' * (shards > 1)}, seed {seed}"
+    return _run("day", head, work, report.day_table, options.output)
+
+
 def _run(
     kind: str,
     head: str,
@@ -229,15 +254,22 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     far = kinds.add_parser("behind", parents=[common], help="a standby far behind")
     far.add_argument("--commands", type=_count, default=behind.COMMANDS, help="how far (10000000)")
     far.add_argument("--day", type=_count, default=behind.DAY_COMMANDS, help="commands of a day")
+    day = kinds.add_parser("day", parents=[common], help="a trading day with every protocol")
+    shards = functools.partial(_count, most=DAY_SHARDS_MAX)
+    day.add_argument("--shards", type=shards, default=1, help=f"1 to {DAY_SHARDS_MAX} (1)")
+    rounds = functools.partial(_count, least=DAY_ROUNDS_MIN)
+    day.add_argument("--rounds", type=rounds, default=8, help="of faults, at least 3 (8)")
     scenarios = kinds.add_parser("scenarios", parents=[common], help="real failures, by name")
     scenarios.add_argument("names", nargs="*", choices=[*NAMES, []], help="which; none = all")
     return parser.parse_args(arguments)
 
 
-def _count(text: str) -> int:
+def _count(text: str, least: int = 1, most: int = sys.maxsize) -> int:
     value = int(text)
-    if value < 1:
-        raise argparse.ArgumentTypeError(f"{text} must be at least 1")
+    if value < least:
+        raise argparse.ArgumentTypeError(f"{text} must be at least {least}")
+    if value > most:
+        raise argparse.ArgumentTypeError(f"{text} must be at most {most}")
     return value
 
 

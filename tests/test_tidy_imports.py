@@ -116,8 +116,10 @@ ROOMS: dict[str, tuple[str, ...]] = {
         "storage",  # offline verbs
     ),
     "chaos.sim": (*CORE, "exchange.sequencer", "replication", "storage"),  # no process, no socket
+    "chaos.day": ANYTHING,  # a client of every protocol and service
     "chaos": (
         *CORE,
+        "chaos.day",
         "cli",  # the layout of a cluster, free ports
         "exchange",  # its version, which another build has not
         "exchange.client",

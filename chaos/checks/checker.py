@@ -14,7 +14,7 @@ never crossed | I9 | | every command has an outcome in the end | I12 |
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from chaos.checks.facts import Fact, facts_of_event
@@ -61,9 +61,13 @@ class Checker:
 
     Args:
         engine: at genesis; a fresh reference engine where none is given.
+        on_batch: gets the events of each replayed entry.
     """
 
-    def __init__(self, engine: Engine | None = None) -> None:
+    def __init__(
+        self, engine: Engine | None = None, on_batch: Callable[[EventBatch], None] = lambda _: None
+    ) -> None:
+        self._on_batch = on_batch
         self.engine = engine or build_engine(REFERENCE)
         self.violations: list[Violation] = []
         self.commands = 0
@@ -186,6 +190,7 @@ class Checker:
             self._orders.update((one.order_id, one) for one in marked_orders(record.event))
             if isinstance(record.event, MemberChanged):
                 self._members[record.event.member.member_id] = record.event.member.name
+        self._on_batch(batch)
         self._note_executions(batch)
         self._note_effects(entry, batch)
 

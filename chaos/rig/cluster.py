@@ -126,6 +126,7 @@ class Cluster:
         self.access: Access = self._site.access
         self.network = self._site.network
         self.disks = self._site.disks
+        self.fronts = self._site.fronts
         self._tables = tables or {}
         self._on_single_copy = on_single_copy
         self.processes = {
@@ -146,10 +147,11 @@ class Cluster:
             process.node._replace(kind=kinds.get(name, process.node.kind))
             for name, process in self.processes.items()
         ]
+        advertised = [one._replace(api=self.fronts.get(one.name, one.api)) for one in nodes]
         for node in nodes:
             text = node_toml(
                 node,
-                nodes,
+                advertised,
                 self._site.identities,
                 self._site.cluster_id,
                 on_single_copy=self._on_single_copy,

@@ -9,12 +9,15 @@ import json
 import subprocess
 import sys
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import permutations
 from typing import Any
 
 Pair = tuple[str, str]
 """From, to."""
+
+CLIENTS = "clients"
 
 
 class Network(ABC):
@@ -115,7 +118,24 @@ class RelayNetwork(Network):
 
     def heal(self) -> None:
         """Everything passes again, without delay."""
-        self._ask({"free": [list(pair) for pair in permutations(self.names, 2)], "delay_ms": 0})
+        pairs = permutations([*self.names, CLIENTS], 2)
+        self._ask({"free": [list(pair) for pair in pairs], "delay_ms": 0})
+
+    def lag(self, node: str, lag_ms: float) -> None:
+        """Give the links of `node` a latency each way. Call it before the nodes start; it stays."""
+        pairs = [pair for pair in permutations(self.names, 2) if node in pair]
+        self._ask({"lag_ms": [[*pair, lag_ms] for pair in pairs]})
+
+    def front(self, node: str, api: str) -> str:
+        """HOST:PORT that leads to a node's API. In a partition, its users are named CLIENTS."""
+        return self._ask({"open": [[CLIENTS, node, api]]})[f"{CLIENTS}>{node}"]
+
+    def carried(self) -> Counter[Pair]:
+        """Bytes that have passed so far."""
+        sizes = self._ask({"count": True}).items()
+        return Counter(
+            {(pair.split(">")[0], pair.split(">")[1]): int(size) for pair, size in sizes}
+        )
 
     def _ask(self, order: Mapping[str, Any]) -> dict[str, str]:
         if self._process.stdin is None or self._process.stdout is None:

@@ -9,7 +9,9 @@ stdin, one JSON object a line, each answered with a line on stdout once it holds
     {"hold": [["n1", "n2"]]}      bytes from n1 to n2 stand still           -> {}
     {"free": [["n1", "n2"]]}      they go on                                -> {}
     {"delay_ms": 20}              each direction of each pair from now on   -> {}
+    {"lag_ms": [["n1", "dr", 50]]}  latency from n1 to dr, of new connections -> {}
     {"cut": [["n1", "n2"]]}       connections between the two break         -> {}
+    {"count": true}               bytes carried so far                      -> {"n1>n2": "512", ...}
 """
 
 from __future__ import annotations
@@ -17,11 +19,13 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-from collections import defaultdict
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Any
 
 CHUNK_BYTES = 1 << 16
+CHUNKS_IN_FLIGHT = 1024
 LOOPBACK = "127.0.0.1"
 
 Pair = tuple[str, str]
@@ -33,6 +37,8 @@ class Relay:
 
     def __init__(self) -> None:
         self.delay_s = 0.0
+        self.carried: Counter[Pair] = Counter()
+        self.lags_s: dict[Pair, float] = {}
         self._gates: defaultdict[Pair, asyncio.Event] = defaultdict(_open_gate)
         self._writers: defaultdict[Pair, set[asyncio.StreamWriter]] = defaultdict(set)
         self._servers: list[asyncio.Server] = []
@@ -80,16 +86,43 @@ class Relay:
     async def _pump(
         self, pair: Pair, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
+        lag_s = self.lags_s.get(pair)
         with suppress(OSError):  # a connection that broke is carried on as one
-            while data := await reader.read(CHUNK_BYTES):
+            async for data in _late(reader, lag_s) if lag_s else _chunks(reader):
                 await self._gates[pair].wait()
                 if self.delay_s:
                     await asyncio.sleep(self.delay_s)
+                self.carried[pair] += len(data)
                 writer.write(data)
                 await writer.drain()
         await self._gates[pair].wait()  # its end is news too, and stands still with the rest
         writer.transport.abort()
         self._writers[pair].discard(writer)
+
+
+async def _chunks(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
+    with suppress(OSError):  # a broken connection ends like a closed one
+        while data := await reader.read(CHUNK_BYTES):
+            yield data
+
+
+async def _late(reader: asyncio.StreamReader, lag_s: float) -> AsyncIterator[bytes]:
+    """Each chunk `lag_s` after it arrived. Reading continues meanwhile, as on a long line."""
+    loop = asyncio.get_running_loop()
+    line: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(CHUNKS_IN_FLIGHT)
+
+    async def read() -> None:
+        async for data in _chunks(reader):
+            await line.put((loop.time() + lag_s, data))
+        await line.put((0, b""))
+
+    reading = asyncio.create_task(read())
+    try:
+        while (chunk := await line.get())[1]:
+            await asyncio.sleep(chunk[0] - loop.time())
+            yield chunk[1]
+    finally:
+        reading.cancel()
 
 
 def _open_gate() -> asyncio.Event:
@@ -109,6 +142,10 @@ async def obey(relay: Relay, order: dict[str, Any]) -> dict[str, str]:
         relay.free((first, second))
     for first, second in order.get("cut", ()):
         relay.cut((first, second))
+    for first, second, lag_ms in order.get("lag_ms", ()):
+        relay.lags_s[first, second] = lag_ms / 1000
+    if "count" in order:
+        answer |= {">".join(pair): str(size) for pair, size in relay.carried.items()}
     if "delay_ms" in order:
         relay.delay_s = order["delay_ms"] / 1000
     return answer

@@ -27,6 +27,7 @@ class Site(NamedTuple):
         prefix_of: node name -> what its command begins with.
         disks: node name -> directory of a small disk of its own, where there is one.
         leave: gives everything back that the site made outside of its directory.
+        fronts: node name -> the API address that it advertises, if not the one it listens on.
     """
 
     nodes: Sequence[LocalNode]
@@ -38,6 +39,7 @@ class Site(NamedTuple):
     prefix_of: Callable[[str], Sequence[str]]
     disks: Mapping[str, Path]
     leave: Callable[[], None]
+    fronts: Mapping[str, str] = {}
 
 
 def loopback(directory: Path, *, relayed: bool) -> Site:

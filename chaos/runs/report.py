@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 import math
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from chaos.checks.checker import Violation
 from chaos.runs.behind import GOAL_S, BehindSummary
 from chaos.runs.cluster_run import ClusterSummary
 from chaos.runs.dr_move import DrSummary
@@ -19,6 +22,26 @@ PLANNED = ("transfer",)
 STOPPED = ("pause_primary",)
 GOALS_MS = {"kill -9": (600, 1500), "silent partition": (None, 2500), "planned switch": (None, 300)}
 """Goal of p50 and of p99 (for a planned switch: of every one)."""
+
+
+@dataclass(slots=True)
+class DaySummary:
+    """What a trading day did. It is defined here because `chaos.day` needs the services' extras.
+
+    Attributes:
+        orders: accepted.
+        trades: that stand after busts.
+        rows: how many each source holds: one per trade, or one per side that it may see.
+    """
+
+    seed: int
+    shards: int
+    faults: Counter[str] = field(default_factory=Counter)
+    orders: int = 0
+    trades: int = 0
+    rows: dict[str, int] = field(default_factory=dict)
+    violations: list[Violation] = field(default_factory=list)
+    seconds: float = 0.0
 
 
 def percentile(values: Sequence[float], share: float) -> float:
@@ -134,6 +157,23 @@ def behind_table(summary: BehindSummary) -> str:
     return "\n".join([*lines, ""])
 
 
+def day_table(summary: DaySummary) -> str:
+    """A trading day, for people."""
+    faults = ", ".join(f"{count} {name}" for name, count in sorted(summary.faults.items()))
+    rows = [
+        ("faults", f"{summary.faults.total()} ({faults})"),
+        ("orders", f"{summary.orders}"),
+        ("trades in the log", f"{summary.trades}"),
+        *((f"  {name}", f"{count} rows") for name, count in summary.rows.items()),
+        ("seconds", f"{summary.seconds:.1f}"),
+        ("seed", f"{summary.seed}"),
+        ("violations", f"{len(summary.violations)}"),
+    ]
+    lines = [f"{name:<28}{value}" for name, value in rows]
+    lines += [f"  {violation.invariant}: {violation.text}" for violation in summary.violations]
+    return "\n".join([*lines, ""])
+
+
 def write(path: Path, kind: str, content: Mapping[str, Any]) -> None:
     """Put what a run of `kind` found into the file, beside what other kinds found."""
     try:
@@ -148,7 +188,9 @@ def write(path: Path, kind: str, content: Mapping[str, Any]) -> None:
     partial.replace(path)
 
 
-def content_of(summary: Summary | ClusterSummary | DrSummary | BehindSummary) -> dict[str, Any]:
+def content_of(
+    summary: Summary | ClusterSummary | DrSummary | BehindSummary | DaySummary,
+) -> dict[str, Any]:
     """A summary as JSON has it."""
     content = {name: getattr(summary, name) for name in summary.__slots__}
     content["violations"] = [one._asdict() for one in summary.violations]

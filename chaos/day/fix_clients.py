@@ -1,0 +1,110 @@
+"""The FIX trader and the drop copies: sessions that keep their sequence numbers all day."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict
+from contextlib import closing, suppress
+from decimal import Decimal
+
+from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row
+from chaos.day.traders import RETRY_S, Order, Trader
+from chaos.day.venue import Venue
+from chaos.faults.fault import Broken
+from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
+from exchange.services.fix.protocol.codec import FIX44, Field, Message, fields, timestamp
+from exchange.services.fix.protocol.initiator import connect
+from exchange.services.fix.protocol.journal import MemoryJournal
+from exchange.services.fix.protocol.session import Session, SessionId, State
+
+KINDS = {"F": TRADE, "H": BUST, "G": CORRECTION}
+SIDES = {BUY: "1", SELL: "2"}
+DROP_COPY = 9406
+
+
+class FixClient:
+    """Logs on again after every disconnection; the session layer recovers what was missed.
+
+    Attributes:
+        fills: as reported.
+        accepted: ClOrdIDs of acknowledged orders.
+        logged_on: set while it is.
+    """
+
+    def __init__(self, address: str, key: CreateApiKeyResponse, name: str, *extra: Field) -> None:
+        self.fills: list[Row] = []
+        self.accepted: set[str] = set()
+        self.logged_on = asyncio.Event()
+        self._address = address
+        self._identity = SessionId(FIX44, name, "LOCKSTEP")
+        self._logon = (553, key.key), (554, key.secret), *extra
+        self._journal = MemoryJournal()
+        self._session = Session(self._identity, self._journal, time.time)
+        self._answered: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
+        self._inbox: asyncio.Queue[Message] = asyncio.Queue()
+
+    async def listen(self) -> None:
+        """Until cancelled. Raises Broken if the gateway rejects a message as malformed."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._stay_connected())
+            while True:
+                self._take(await self._inbox.get())
+
+    async def ask(self, kind: str, cl_ord_id: str, *body: Field) -> None:
+        """Send a request, and wait for the first report with its ClOrdID."""
+        while self._session.state is not State.ACTIVE:  # noqa: ASYNC110 - changes before any event
+            await asyncio.sleep(RETRY_S)
+        self._session.send(kind, fields((11, cl_ord_id), *body, (60, timestamp(time.time()))))
+        await self._answered[cl_ord_id].wait()
+
+    async def _stay_connected(self) -> None:
+        host, port = self._address.split(":")
+        while True:
+            self._session = session = Session(self._identity, self._journal, time.time)
+            with suppress(OSError):  # the gateway is down; a failed attempt uses a sequence number
+                session.on_message = self._inbox.put_nowait
+                session.logon(*self._logon)
+                with closing(await connect(host, int(port), session)) as connection:
+                    self.logged_on.set()
+                    await connection.closed.wait()
+            self.logged_on.clear()
+            await asyncio.sleep(RETRY_S)
+
+    def _take(self, message: Message) -> None:
+        if message[35] not in {"8", "9"}:
+            raise Broken(f"FIX session {self._identity.local} got {message.raw!r}")
+        if message.get(150) == "0":
+            self.accepted.add(message[11])
+        if kind := KINDS.get(message.get(150, "")):
+            terms = int(message[527]), Decimal(message[32]), Decimal(message[31])
+            side = BUY if message[54] == SIDES[BUY] else SELL
+            self.fills.append(Row(kind, message[55], *terms, side, message[1]))
+        self._answered[message[11]].set()
+
+
+class FixTrader(Trader):
+    """One FIX 4.4 session for all symbols."""
+
+    def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
+        super().__init__(venue, key, member)
+        self._client = FixClient(venue.fix, key, member.upper())
+        self.fills, self.accepted = self._client.fills, self._client.accepted
+
+    async def listen(self) -> None:
+        """As `Trader`."""
+        await self._client.listen()
+
+    async def submit(self, order: Order) -> None:
+        """As `Trader`."""
+        terms = (40, 2), (44, str(order.price)), (59, 3 if order.is_ioc else 0)
+        await self._client.ask("D", order.cl_ord_id, *_order_fields(order), *terms)
+
+    async def cancel(self, order: Order) -> None:
+        """As `Trader`."""
+        own_id = f"x{order.cl_ord_id}"
+        await self._client.ask("F", own_id, (41, order.cl_ord_id), *_order_fields(order))
+
+
+def _order_fields(order: Order) -> list[Field]:
+    return [(55, order.symbol), (54, SIDES[order.side]), (38, order.qty)]

@@ -1,0 +1,112 @@
+"""The OUCH trader: one session per shard, resumed by sequence number on whichever node leads."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections import defaultdict
+from contextlib import closing, suppress
+from decimal import Decimal
+
+from chaos.day.comparison import BUST, BUY, CORRECTION, TRADE, Row
+from chaos.day.traders import RETRY_S, Order, Trader
+from chaos.day.venue import Shard, Venue
+from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
+from exchange.feeds import soupbintcp as soup
+from exchange.gateway.ouch.messages import CANCEL, ENTER, IMMEDIATE, MARKET_HOURS, REPORTS
+
+PRICE_UNITS = 10_000
+SILENCE_S = 5.0
+KINDS = {b"E": TRADE, b"F": CORRECTION}
+
+
+class OuchTrader(Trader):
+    """Its orders are canceled whenever a connection ends, as is the default."""
+
+    def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
+        super().__init__(venue, key, member)
+        self._orders: dict[str, Order] = {}
+        self._answered: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
+        self._unanswered: dict[Shard, dict[str, bytes]] = {shard: {} for shard in venue.shards}
+        self._writers: dict[Shard, asyncio.StreamWriter] = {}
+
+    async def listen(self) -> None:
+        """As `Trader`."""
+        async with asyncio.TaskGroup() as group:
+            for shard in self._venue.shards:
+                group.create_task(self._stay_connected(shard))
+
+    async def submit(self, order: Order) -> None:
+        """As `Trader`."""
+        token, shard = order.cl_ord_id, self._venue.shard_of(order.symbol)
+        message = ENTER.pack(
+            _padded(token, 14),
+            b"B" if order.side == BUY else b"S",
+            order.qty,
+            _padded(order.symbol, 8),
+            int(order.price * PRICE_UNITS),
+            IMMEDIATE if order.is_ioc else MARKET_HOURS,
+            *(b"    ", b"Y", b"P", 0, b"N"),
+        )
+        self._orders[token] = order
+        self._unanswered[shard][token] = request = b"O" + message[1:]
+        self._send(shard, request)
+        await self._answered[token].wait()
+        del self._unanswered[shard][token]
+
+    async def cancel(self, order: Order) -> None:
+        """As `Trader`."""
+        message = CANCEL.pack(_padded(order.cl_ord_id, 14), 0)
+        self._send(self._venue.shard_of(order.symbol), b"X" + message[1:])
+
+    def _send(self, shard: Shard, request: bytes) -> None:
+        if (writer := self._writers.get(shard)) and not writer.is_closing():
+            writer.write(soup.packet(soup.UNSEQUENCED, request))
+
+    async def _stay_connected(self, shard: Shard) -> None:
+        credentials = self._key.ouch_username, self._key.ouch_password
+        session, sequence = "", 1
+        for address in itertools.cycle(shard.ouch.values()):
+            with suppress(OSError):  # also TimeoutError: try the other node
+                reader, writer = await asyncio.open_connection(*address.split(":"))
+                with closing(writer):
+                    writer.write(soup.Login(*credentials, session, sequence).encode())
+                    framer = soup.Framer()
+                    while data := await _read(reader):
+                        for kind, payload in framer.feed(data):
+                            if kind == soup.LOGIN_ACCEPTED:
+                                session, sequence = soup.decode_accepted(payload)
+                                self._writers[shard] = writer
+                                for request in self._unanswered[shard].values():
+                                    self._send(shard, request)
+                            elif kind == soup.SEQUENCED:
+                                sequence += 1
+                                self._take(payload)
+                            elif kind == soup.SERVER_HEARTBEAT:
+                                writer.write(soup.packet(soup.CLIENT_HEARTBEAT))
+            await asyncio.sleep(RETRY_S)
+
+    def _take(self, message: bytes) -> None:
+        _, _, kind, _, padded, *rest = REPORTS[message[:1]].unpack(soup.packet(b"S", message))
+        order = self._orders[padded.decode().rstrip()]
+        if kind == b"A":
+            self.accepted.add(f"ouch:{self._key.ouch_username.lower()}:{order.cl_ord_id}")
+        elif kind in KINDS:
+            qty, price, _, match, *_ = rest
+            terms = Decimal(qty), Decimal(price) / PRICE_UNITS
+            self.fills.append(
+                Row(KINDS[kind], order.symbol, match, *terms, order.side, self.member)
+            )
+        elif kind == b"B":
+            terms = Decimal(0), Decimal(0)
+            self.fills.append(Row(BUST, order.symbol, rest[0], *terms, order.side, self.member))
+        self._answered[order.cl_ord_id].set()
+
+
+async def _read(reader: asyncio.StreamReader) -> bytes:
+    async with asyncio.timeout(SILENCE_S):  # wait_for can swallow a cancellation in Python 3.11
+        return await reader.read(1 << 16)
+
+
+def _padded(text: str, size: int) -> bytes:
+    return text.encode().ljust(size)

@@ -1,0 +1,151 @@
+"""Read the day's trades from the log, the ITCH feed, the history, clearing and the audit trail."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+from collections import Counter
+from collections.abc import Coroutine
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any
+
+import msgspec
+
+from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row
+from chaos.day.traders import RETRY_S
+from exchange.api.v1 import audit_service_pb2 as audit
+from exchange.api.v1.audit_service_pb2_grpc import AuditServiceStub
+from exchange.client import AsyncClient, decimal_price
+from exchange.client.clearing_calls import Clearing
+from exchange.feeds.directory import Directory
+from exchange.model.batch import EventBatch
+from exchange.model.event import Accepted, Trade
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.services.audit.heads import KeyList
+from exchange.services.audit.proofs import verify_trail
+from exchange.services.history.files import ServedFiles, history_api
+from exchange.services.history.sql import Selection, database
+from exchange.services.itch.decode import decode
+from exchange.services.itch.receiver import FeedLost, Line, Receiver
+from exchange.services.runtime.lookups import member_name
+
+EVENT_KINDS = {Trade: TRADE, TradeBusted: BUST, TradeCorrected: CORRECTION}
+AUDIT_KINDS = {"trade": TRADE, "trade_busted": BUST, "trade_corrected": CORRECTION}
+ITCH_PRICE_UNITS = 10_000
+
+
+class LogTrades:
+    """Both sides of every trade in one replayed log, and its accepted orders.
+
+    Attributes:
+        accepted: how often each (member, client order id) was accepted.
+    """
+
+    def __init__(self) -> None:
+        self.rows: list[Row] = []
+        self.accepted: Counter[tuple[str, str]] = Counter()
+        self._directory = Directory()
+
+    def on_batch(self, batch: EventBatch) -> None:
+        """Take the next events."""
+        directory = self._directory
+        directory.on_batch(batch)
+        for _, _, event in batch.events:
+            if isinstance(event, Accepted):
+                order = event.order
+                self.accepted[member_name(directory, order.member_id), order.cl_ord_id] += 1
+            elif isinstance(event, Trade | TradeBusted | TradeCorrected):
+                kind, symbol = EVENT_KINDS[type(event)], directory.symbol(event.instrument_id)
+                terms = event.trade_id, Decimal(event.qty), decimal_price(event.price)
+                for side, order in (BUY, event.buy), (SELL, event.sell):
+                    member = member_name(directory, order.member_id)
+                    self.rows.append(Row(kind, symbol, *terms, side, member))
+
+
+class ItchTape:
+    """The trades of one ITCH line, received live from its first message.
+
+    Attributes:
+        crosses: (symbol, cross type) of each auction that traded.
+    """
+
+    def __init__(self, line: Line) -> None:
+        self.rows: list[Row] = []
+        self.crosses: set[tuple[str, str]] = set()
+        self._line = line
+        self._symbols: dict[int, str] = {}
+        self._prices: dict[int, int] = {}
+
+    async def listen(self) -> None:
+        """Until cancelled. After a long outage it asks for the next message again."""
+        sequence = 1
+        while True:
+            receiver = Receiver([self._line], start=sequence)
+            with suppress(FeedLost):  # what never arrives shows as missing trades
+                async for messages in receiver.messages():
+                    for message in messages:
+                        self._take(decode(message))
+                    sequence += len(messages)
+            await asyncio.sleep(RETRY_S)
+
+    def _take(self, message: dict[str, Any]) -> None:
+        kind = message["type"]
+        if kind == "R":
+            self._symbols[message["locate"]] = message["symbol"]
+        elif kind == "A":
+            self._prices[message["reference"]] = message["price"]
+        elif kind in "EPQB":
+            symbol = self._symbols[message["locate"]]
+            price = self._prices[message["reference"]] if kind == "E" else message.get("price", 0)
+            terms = Decimal(message.get("shares", 0)), Decimal(price) / ITCH_PRICE_UNITS
+            self.rows.append(Row(BUST if kind == "B" else TRADE, symbol, message["match"], *terms))
+            if kind == "Q":
+                self.crosses.add((symbol, message["cross"]))
+
+
+async def history_rows(operator: AsyncClient) -> list[Row]:
+    """The `trades` view of one shard's Parquet files, as `exctl history query` reads it."""
+    loop, sql = asyncio.get_running_loop(), "SELECT symbol, trade_id, qty, price FROM trades"
+
+    def call(request: Coroutine[Any, Any, Any]) -> Any:
+        return asyncio.run_coroutine_threadsafe(request, loop).result()
+
+    def query(files: ServedFiles) -> list[Row]:
+        with database(files, sql, Selection()) as db:
+            return [Row(TRADE, *row) for row in db.execute(sql).fetchall()]
+
+    return await asyncio.to_thread(query, ServedFiles(await history_api(operator), call))
+
+
+async def clearing_rows(operator: AsyncClient) -> list[Row]:
+    """The confirmations that stand."""
+    return [
+        Row(TRADE, x.symbol, x.trade_id, Decimal(x.qty), Decimal(x.price), x.side, x.member)
+        for x in await Clearing(operator).rows("ListClearedTrades")
+        if x.status != "busted"
+    ]
+
+
+async def audit_rows(operator: AsyncClient) -> list[Row]:
+    """The trade records of one shard's trail."""
+    api = await operator.service("audit", AuditServiceStub)
+    request = audit.SearchAuditTrailRequest(kinds=AUDIT_KINDS, page_size=1000)
+    rows: list[Row] = []
+    while True:
+        page = await api.SearchAuditTrail(request)
+        for x in page.records:
+            terms = x.trade_id, Decimal(x.qty), Decimal(x.price)
+            rows.append(Row(AUDIT_KINDS[x.kind], x.symbol, *terms, x.side.lower(), x.member))
+        if not page.next_page_token:
+            return rows
+        request.page_token = page.next_page_token
+
+
+async def verify_audit(operator: AsyncClient) -> None:
+    """Check every hash and the signature of one shard's trail. Raises NotAuthentic."""
+    api = await operator.service("audit", AuditServiceStub)
+    keys = await api.GetAuditKeys(audit.GetAuditKeysRequest())
+    parts = [part.data async for part in api.ReadAuditTrail(audit.ReadAuditTrailRequest())]
+    trusted = msgspec.json.decode(keys.document, type=KeyList).keys
+    verify_trail(io.BytesIO(b"".join(parts)), trusted, None)

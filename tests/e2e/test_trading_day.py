@@ -1,0 +1,41 @@
+"""A short trading day under faults, and what its comparison finds when a source is falsified."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+import pytest
+
+from chaos.day.comparison import TRADE, differences
+from chaos.day.run import Day
+from chaos.runs.report import DaySummary, day_table
+
+SOURCES = (
+    *("grpc fills", "fix fills", "rest fills", "rest trade list", "ouch fills"),
+    *("drop copy", "ITCH", "history", "clearing", "audit"),
+)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_path):
+    day = Day(tmp_path, DaySummary(seed=1, shards=1), print)
+
+    summary = await day.run(rounds=3)
+
+    assert not summary.violations, day_table(summary)
+    assert tuple(source.name for source in day.sources) == SOURCES
+    amended = {row.trade_id for row in day.log if row.kind != TRADE}
+    assert amended
+    for source in day.sources:
+        row = next(row for row in source.rows if row.trade_id not in amended)
+        others = [other for other in source.rows if other is not row]
+        for verdict, rows in (
+            ("is missing", others),
+            ("is doubled", [*others, row, row]),
+            ("is altered", [*others, row._replace(qty=row.qty + 1)]),
+            ("is altered", [*others, row._replace(price=row.price + Decimal("0.01"))]),
+            ("is altered", [*others, row._replace(member="nobody")]),
+        ):
+            (line,) = differences(day.log, source._replace(rows=rows))
+            assert line.startswith(f"{source.name}: {row.symbol} trade {row.trade_id} {verdict}")
