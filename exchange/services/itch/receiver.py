@@ -174,7 +174,7 @@ class Receiver:
         framer, found, why = soup.Framer(), [], "the connection was closed"
         with closing(writer):
             writer.write(soup.Login(session=self.session, sequence=self.next_sequence).encode())
-            while data := await asyncio.wait_for(reader.read(1 << 16), soup.SILENCE_S):
+            while data := await _read(reader):
                 writer.write(soup.packet(soup.CLIENT_HEARTBEAT))
                 for kind, payload in framer.feed(data):
                     if kind == soup.DEBUG:
@@ -215,6 +215,11 @@ class Receiver:
         loop.add_reader(sock, readable)
         self._sockets.callback(loop.remove_reader, sock)
         return sock
+
+
+async def _read(reader: asyncio.StreamReader) -> bytes:
+    async with asyncio.timeout(soup.SILENCE_S):  # wait_for can swallow a cancellation in 3.11
+        return await reader.read(1 << 16)
 
 
 def _address(text: str) -> tuple[str, int]:
