@@ -13,6 +13,10 @@ scrape_configs:
           - lockstep-dr:9100
           - lockstep-fix:9100
           - lockstep-backoffice:9100
+          - lockstep-clearing:9100
+          - lockstep-audit:9100
+          - lockstep-compliance:9100
+          - lockstep-algos:9100
           # These reach one copy each. To scrape all, use pod discovery with tls_config.server_name.
           - lockstep-web:9100
           - lockstep-marketdata:9100
