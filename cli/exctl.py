@@ -19,6 +19,7 @@ TABLE = {
     "fairness": Lazy(HERE + "operations.latency", "fairness", "Speed bump and delay per member."),
     "record": Lazy(HERE + "operations.record", "record", "Replicated key-value records."),
     "cluster": Lazy(HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."),
+    "shard": Lazy(HERE + "operations.shard", "shard", "Shards: list, add, move, transfer."),
     "dr": Lazy(HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."),
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
     "service": Lazy(HERE + "operations.service", "service", "Running services: list, forget."),

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -37,6 +37,9 @@ class Connection:
     token: str | None
     tls: Mapping[str, str]
     units: str | None = None
+    shard: str | None = None
+    is_pinned: bool = False
+    """Whether `endpoints` have been narrowed to those of `shard`."""
 
     def client(
         self,
@@ -45,6 +48,7 @@ class Connection:
         endpoint: str | None = None,
         serving_only: bool = True,
         timeout_s: float | None = None,
+        routed: bool = True,
     ) -> AsyncClient:
         """A client; on the running event loop. Raises UsageError for a wrong endpoint or file.
 
@@ -53,11 +57,12 @@ class Connection:
             endpoint: only this one.
             serving_only: only nodes that serve orders.
             timeout_s: seconds, if that is less than configured.
+            routed: False = never call another shard.
         """
         from exchange.client import AsyncClient
 
         try:
-            return AsyncClient(
+            client = AsyncClient(
                 endpoint or self.endpoints,
                 member=member or self.member,
                 operator=self.operator,
@@ -65,9 +70,19 @@ class Connection:
                 tls=self._tls(),
                 timeout=min(self.timeout_s, timeout_s or self.timeout_s),
                 serving_only=serving_only,
+                routed=routed and not self.is_pinned,
             )
         except ValueError as error:
             raise click.UsageError(str(error)) from error
+        if self.is_pinned:
+            client.pin()
+        return client
+
+    async def pinned(self) -> Connection:
+        """The connection to `shard` alone. Raises ClientError if there is none of that name."""
+        async with self.client(serving_only=False) as client:
+            endpoints = (await client.shard(self.shard or "")).endpoints
+        return replace(self, endpoints=",".join(endpoints), is_pinned=True)
 
     def blocking_client(self, endpoint: str) -> Client:
         """A blocking client of one node, whether or not it serves orders; as `client`."""
@@ -82,6 +97,7 @@ class Connection:
                 tls=self._tls(),
                 timeout=self.timeout_s,
                 serving_only=False,
+                routed=False,
             )
         except ValueError as error:
             raise click.UsageError(str(error)) from error
@@ -131,6 +147,7 @@ def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = No
         token=_token(sources),
         tls=tls,
         units=setting("units"),
+        shard=setting("shard"),
     )
 
 

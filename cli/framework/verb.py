@@ -11,7 +11,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import cached_property, wraps
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, NoReturn, ParamSpec, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -37,15 +37,25 @@ _CODES = {
     "PermissionDeniedError": exit_codes.NOT_ALLOWED,
     "UnavailableError": exit_codes.UNREACHABLE,
     "OutcomeUnknownError": exit_codes.UNREACHABLE,
+    "ShardsUnconfirmedError": exit_codes.UNREACHABLE,
 }
 
 
 class App:
-    """The settings of one run of `exctl`."""
+    """The settings of one run of `exctl`.
+
+    Attributes:
+        is_strict: fail at once if a shard does not answer. Otherwise a command shows what the
+            others answered, and fails afterwards.
+        unconfirmed: the shards that did not answer, and why.
+    """
 
     def __init__(self, ctx: click.Context) -> None:
         self._meta = ctx.meta
         self._params = ctx.params
+        self._placement = ""
+        self.is_strict = False
+        self.unconfirmed: dict[str, str] = {}
 
     @cached_property
     def connection(self) -> Connection:
@@ -69,19 +79,32 @@ class App:
         click.get_current_context().call_on_close(runner.close)
         return runner
 
+    def place_on_shard(self) -> None:
+        """Let --shard name where new symbols go, rather than the only shard to talk to."""
+        self._placement = self.connection.shard or ""
+        self.connection = replace(self.connection, shard=None)
+
     def run(self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None) -> R:
         """What `work` gives with a client; ends the command with its exit code on an error."""
         from exchange.client import ClientError
 
         async def with_client() -> R:
             async with self.connection.client(member=member) as client:
+                shards = client.shard_directory
+                shards.missing = None if self.is_strict else self.unconfirmed
                 try:
+                    if self._placement:
+                        await client.shard(self._placement)
+                        shards.placement = self._placement
                     return await work(client)
                 except ClientError as error:
                     typed = {**self._params, "caller": member or self.connection.member}
                     if hint := await name_hint(self.connection, error.reason, typed):
                         error.fault = replace(error.fault, message=hint)
                     raise
+                finally:
+                    for name in shards.unconfirmed.keys() - self.unconfirmed.keys():
+                        warn(f"warning: shard {name} gets this later: {shards.unconfirmed[name]}")
 
         return self.drive(with_client)
 
@@ -90,6 +113,8 @@ class App:
         from exchange.client import ClientError
 
         async def awaited() -> R:
+            if self.connection.shard and not self.connection.is_pinned:
+                self.connection = await self.connection.pinned()
             return await work()
 
         try:
@@ -138,6 +163,7 @@ def global_options(*, with_env: bool) -> list[click.Option]:
             "--endpoints", env="ENDPOINTS", metavar="HOST:PORT,...", help="Nodes to connect to."
         ),
         option("--context", env="CONTEXT", metavar="NAME", help="Saved connection to use."),
+        option("--shard", env="SHARD", metavar="NAME", help="Talk to this shard only."),
         option("-o", "--output", env="OUTPUT", type=click.Choice(FORMATS), help="Output format."),
         option(
             "--units",
@@ -204,12 +230,28 @@ def with_app(function: Callable[Concatenate[App, P], R]) -> Callable[P, R]:
 
     @wraps(function)
     def call(*args: P.args, **kwargs: P.kwargs) -> R:
+        app = App(click.get_current_context())
         try:
-            return function(App(click.get_current_context()), *args, **kwargs)
+            result = function(app, *args, **kwargs)
         except ValueError as error:
             raise click.UsageError(str(error)) from error
+        except SystemExit as ended:
+            if ended.code or not app.unconfirmed:
+                raise
+            _fail_unconfirmed(app.unconfirmed)
+        if app.unconfirmed:
+            _fail_unconfirmed(app.unconfirmed)
+        return result
 
     return call
+
+
+def _fail_unconfirmed(shards: dict[str, str]) -> NoReturn:
+    from exchange.client import ShardsUnconfirmedError
+
+    tell(ShardsUnconfirmedError(shards, None))
+    warn(f"this covers the other shards only; check or repeat later with --shard {min(shards)}")
+    sys.exit(exit_codes.UNREACHABLE)
 
 
 def noun(name: str, text: str) -> click.Group:

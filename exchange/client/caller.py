@@ -27,7 +27,7 @@ from exchange.client.shard_directory import ShardDirectory
 from exchange.client.unreached import why_unreached
 from exchange.model.instrument import NAME_PATTERN
 from exchange.model.price_scale import PRICE_SCALES_KEY, PriceScale
-from exchange.model.shards import ROUTING_KEY
+from exchange.model.shards import PINNED, ROUTING_KEY
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
@@ -210,6 +210,11 @@ class Caller:
         view = copy.copy(self)
         view.is_routed, view._routing = routed, "1" if routed else ""
         return view.view()
+
+    def pin(self) -> None:
+        """From now on talk only to the shard at `endpoints`, and mean only that shard."""
+        self.is_routed, self._routing = False, PINNED
+        self.metadata = self._metadata
 
     def on_cluster(self, endpoints: Sequence[str], routing: str, *, primary: bool = False) -> Self:
         """A view that calls the nodes of another cluster, and sends `routing` as ROUTING_KEY."""

@@ -27,10 +27,11 @@ TWO_MARKETS = (
 
 
 class ClusterView(NamedTuple):
-    """What the endpoints said: answers in their order, errors by endpoint."""
+    """What the endpoints said: answers in the order of `endpoints`, errors by endpoint."""
 
     answers: Sequence[GetStatusResponse]
     errors: dict[str, ClientError]
+    endpoints: Sequence[str] = ()
 
     @property
     def nodes(self) -> list[NodeStatus]:

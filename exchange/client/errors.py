@@ -142,7 +142,7 @@ class OutcomeUnknownError(ClientError):
 
 
 class ShardsUnconfirmedError(ClientError):
-    """Some shards have not confirmed a command for all. Repeating it is safe.
+    """Some shards have not confirmed a command for all. Repeat it with the same id.
 
     Attributes:
         shards: their names, and why not.

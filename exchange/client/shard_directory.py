@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from exchange.api.v1.shard_service_pb2 import Shard
-from exchange.model.shards import shard_number
+from exchange.model.shards import id_base, shard_number
 
+SESSION_BITS = 26
 NAMES_KEPT = 250_000
 """Client order ids per generation; the shard of an older one is looked up when it is needed."""
 
@@ -19,6 +20,9 @@ class ShardDirectory:
         owners: the shard of each placed symbol.
         recent: the shard of each recent client order id.
         unconfirmed: shards that have not confirmed a change made through this client, and why.
+        placement: the shard for new symbols; "" = the home shard chooses.
+        missing: if set, lists and commands for all shards return what the others answered, and note
+            here the shards that did not, instead of raising.
     """
 
     def __init__(self) -> None:
@@ -28,6 +32,8 @@ class ShardDirectory:
         self.recent: dict[str, str] = {}
         self._older: dict[str, str] = {}
         self.unconfirmed: dict[str, str] = {}
+        self.placement = ""
+        self.missing: dict[str, str] | None = None
 
     def load(self, shards: Iterable[Shard]) -> None:
         """Take over what a node reported."""
@@ -43,6 +49,10 @@ class ShardDirectory:
         """The shard that issued an id; home for one that none did."""
         number = shard_number(order_or_trade_id)
         return next((name for name, row in self.shards.items() if row.number == number), self.home)
+
+    def of_session(self, session_id: int) -> str:
+        """The shard that issued a session id."""
+        return self.of_id(id_base(session_id >> SESSION_BITS))
 
     def of_order(self, cl_ord_id: str) -> str:
         """The shard to which this client sent an order; "" if it does not remember."""

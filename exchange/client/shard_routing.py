@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Any, cast
 
 import grpc
+from google.protobuf.message_factory import GetMessageClass
 
 from exchange.api.v1 import order_service_pb2 as orders
 from exchange.api.v1.reference_data_service_pb2 import GetInstrumentRequest
@@ -40,6 +41,8 @@ from exchange.model.shards import (
 )
 
 REDIRECT_S_FIRST, REDIRECT_S_MAX = 0.005, 0.1
+PREVIEW_S = 1.0
+NO_PREVIEW = Fault("UNAVAILABLE", "NOT_REACHED", "it did not answer")
 ADDITIONS = ("Create", "Rotate", "Invite", "Put", "DeleteRecord", "Decide")
 """Changes that succeed although a shard is down: the mirror adds them there later."""
 
@@ -86,9 +89,12 @@ class ShardRouting(ShardCalls):
             except RefusedError as refusal:
                 if refusal.reason != STALE_DIRECTORY or not self.is_routed:
                     raise
-            await self.shards()
         named = cast("Any", method)
         rpc = Rpc(named.stub, named.name, request, key, attempt_s)
+        if (rpc.stub == "cluster" and not self.has_choice) or not (
+            self.shard_directory.shards or await self.shards()
+        ):
+            return await self._on_own_cluster(rpc)
         return await self.following(lambda: self._dispatch(rpc))
 
     async def following(self, attempt: Callable[[], Awaitable[Sent]]) -> Sent:
@@ -212,7 +218,7 @@ class ShardRouting(ShardCalls):
         if len(given) > 1:
             return await self.on(given[0].name, rpc)
         view = self.with_routing(routed=False)
-        method = getattr(view._cluster, rpc.name)
+        method = getattr(view._route.stub(rpc.stub), rpc.name)
         return await view._command(method, rpc.request, rpc.key, attempt_s=rpc.attempt_s)
 
     async def _at_home(self, rpc: Rpc) -> Sent:
@@ -229,8 +235,8 @@ class ShardRouting(ShardCalls):
         except UnavailableError as error:
             behind = dict.fromkeys(list(directory.shards)[1:], error.message)
         directory.unconfirmed = behind
-        if behind and not rpc.name.startswith(ADDITIONS):
-            raise ShardsUnconfirmedError(behind, answer)
+        if not rpc.name.startswith(ADDITIONS):
+            self._fail_for(behind, answer)
 
     async def _submit(self, rpc: Rpc) -> Sent:
         order, directory = rpc.request.order, self.shard_directory
@@ -271,7 +277,20 @@ class ShardRouting(ShardCalls):
         index = int(position[:3])
         if wanted:
             rpc = rpc.changed(symbols=wanted[names[index]])
-        page, count = await self.on(names[index], rpc.changed(page_token=token))
+        missing = self.shard_directory.missing
+        while True:
+            try:
+                if missing and names[index] in missing:
+                    raise UnavailableError(replace(NO_PREVIEW, message=missing[names[index]]))
+                page, count = await self.on(names[index], rpc.changed(page_token=token))
+                break
+            except UnavailableError as error:
+                if missing is None or wanted or len({*missing, names[index]}) == len(names):
+                    raise
+                missing[names[index]] = error.message
+            if index + 1 == len(names):
+                return _empty_response(rpc), 1
+            index, token = index + 1, ""
         if page.next_page_token:
             page.next_page_token = f"{index}/{page.next_page_token}"
         elif index + 1 < len(names):
@@ -297,40 +316,59 @@ class ShardRouting(ShardCalls):
 
     async def _everywhere(self, rpc: Rpc) -> Sent:
         if getattr(getattr(rpc.request, "target", None), "scope", 0) == KillScope.SESSION:
-            message = "session ids are per shard; name the shard (`exctl --shard`, `client.shard`)"
-            raise InvalidRequestError(Fault("INVALID_ARGUMENT", "SHARD_REQUIRED", message))
-        done: dict[str, Sent] = {}
-        failed: dict[str, ClientError] = {}
+            return await self.on(
+                self.shard_directory.of_session(rpc.request.target.session_id), rpc
+            )
+        done, errors = await self._fan_out(rpc)
+        missing = {name: one for name, one in errors.items() if one.reason not in ALREADY_SO}
+        if not done and (not missing or len(missing) == len(errors)):
+            is_refused = all(isinstance(one, RefusedError) for one in errors.values())
+            if is_refused or len({one.reason for one in errors.values()}) == 1:
+                raise next(iter(errors.values()))
+        answer = _merged([sent[0] for sent in done.values()])
+        if getattr(rpc.request, "validate_only", False):  # a preview of those that answered
+            return answer or _empty_response(rpc), 1
+        self._fail_for({name: one.message for name, one in missing.items()}, answer)
+        return answer, max(count for _, count in done.values())
+
+    async def _fan_out(self, rpc: Rpc) -> tuple[dict[str, Sent], dict[str, ClientError]]:
+        """The answers and errors of all shards, home first."""
+        directory = self.shard_directory
+        results: dict[str, Sent | ClientError] = {}
 
         async def send(name: str) -> None:
             try:
-                done[name] = await self.on(name, rpc)
+                results[name] = await self.on(name, rpc)
             except ClientError as error:
-                failed[name] = error
+                results[name] = error
 
-        while names := [name for name in self.shard_directory.shards if name not in done | failed]:
-            await asyncio.gather(*map(send, names))
-            if stale := [
-                name for name in names if name in failed and failed[name].reason == STALE_DIRECTORY
-            ]:
-                count = len(self.shard_directory.shards)
+        while names := [name for name in directory.shards if name not in results]:
+            count = len(directory.shards)
+            async with asyncio.TaskGroup() as group:
+                tasks = [group.create_task(send(name)) for name in names]
+                if getattr(rpc.request, "validate_only", False):  # a halt must not wait for this
+                    await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                    for late in (await asyncio.wait(tasks, timeout=PREVIEW_S))[1]:
+                        late.cancel()
+            for name in names:
+                results.setdefault(name, UnavailableError(NO_PREVIEW))
+            stale = [n for n in names if getattr(results[n], "reason", "") == STALE_DIRECTORY]
+            if stale:
                 await self.refresh_shards()
-                if len(self.shard_directory.shards) > count:
-                    for name in stale:
-                        del failed[name]
-        names = list(self.shard_directory.shards)
-        errors = {name: failed[name] for name in names if name in failed}
-        missing = {name: one for name, one in errors.items() if one.reason not in ALREADY_SO}
-        if not done and (not missing or len(missing) == len(names)):
-            refusals = [one for one in errors.values() if isinstance(one, RefusedError)]
-            if len({one.reason for one in errors.values()}) == 1 or len(refusals) == len(names):
-                raise errors[names[0]]
-        answer = _merged([done[name][0] for name in names if name in done])
-        if missing:
-            raise ShardsUnconfirmedError(
-                {name: one.message for name, one in missing.items()}, answer
-            )
-        return answer, max(count for _, count in done.values())
+                for name in stale if len(directory.shards) > count else ():
+                    del results[name]
+        rows = [(name, results[name]) for name in directory.shards]
+        return (
+            {name: one for name, one in rows if not isinstance(one, ClientError)},
+            {name: one for name, one in rows if isinstance(one, ClientError)},
+        )
+
+    def _fail_for(self, shards: dict[str, str], answer: Any) -> None:
+        noted = self.shard_directory.missing
+        if shards and (noted is None or answer is None):
+            raise ShardsUnconfirmedError(shards, answer)
+        if noted is not None:
+            noted |= shards
 
     async def _quote(self, rpc: Rpc) -> Sent:
         request, directory = rpc.request, self.shard_directory
@@ -352,6 +390,7 @@ class ShardRouting(ShardCalls):
 
     async def place(self, instruments: Sequence[Any], shard: str = "") -> list[str]:
         """Assign shards to instruments that are about to be listed; `shard` "" = automatically."""
+        shard = shard or self.shard_directory.placement
         rows = [
             SymbolPlacement(symbol=one.symbol or "?", shard=shard, near=one.option.underlying)
             for one in instruments
@@ -400,6 +439,11 @@ async def _all(calls: Any) -> list[Sent]:
         if isinstance(result, BaseException):
             raise result
     return results  # type: ignore[return-value]
+
+
+def _empty_response(rpc: Rpc) -> Any:
+    name = type(rpc.request).__name__.removesuffix("Request") + "Response"
+    return GetMessageClass(rpc.request.DESCRIPTOR.file.message_types_by_name[name])()
 
 
 def _merged(answers: list[Any]) -> Any:

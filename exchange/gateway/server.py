@@ -230,7 +230,7 @@ class GatewayServer:
         gate, approvals, shards = KycGate(core), Approvals(core), ShardGuard(core)
         self._services += _policy_services(AccountGateService=gate, ApprovalService=approvals)
         service = _service(shard_service_pb2, "ShardService")
-        self._services += (Bound(service, ShardServicer(core, shards), Audience.READING),)
+        self._services += (Bound(service, ShardServicer(core, shards), Audience.ANYONE),)
         return gate, approvals, AccountScope(), partial(scale_guard, core.directory), shards
 
     def _access_services(self, core: Core, heartbeat_s: float) -> tuple[Bound, ...]:

@@ -72,7 +72,9 @@ async def send(changes: Changes) -> None:
 
 async def _list(changes: Changes, batch: list[Change]) -> None:
     """Create instruments in one call. A refused one stays to be sent alone, which reports why."""
-    new = (changes.state.instruments[one.name] for one in batch)
+    new = [changes.state.instruments[one.name] for one in batch]
+    for shard in {changes.shards.get(one.symbol, "") for one in new} - {""}:
+        await changes.client.place([x for x in new if changes.shards.get(x.symbol) == shard], shard)
     refused = {row.symbol for row in await changes.client.create_instruments(new)}
     for one in batch:
         one.is_done = one.name not in refused

@@ -54,6 +54,8 @@ class Changes:
     warnings: list[str] = field(default_factory=list)
     unpaired: list[str] = field(default_factory=list)
     """New crypto instruments without a base asset."""
+    shards: dict[str, str] = field(default_factory=dict)
+    """The shards that the file names for new instruments."""
     _seen: set[Hashable] = field(default_factory=set)
 
     def create(self, stage: Stage, kind: str, name: str, values: Values, send: Send) -> None:

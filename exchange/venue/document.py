@@ -126,7 +126,7 @@ def as_cells(values: Values) -> Values:
 
 def read_instruments(path: Path, **options: Any) -> Source:
     """Read one instrument per row; `options` are those of `read_table`."""
-    columns = columns_of(Instrument.DESCRIPTOR)
+    columns = columns_of(Instrument.DESCRIPTOR) | {"shard": "text"}
     aliases = {name.partition(".")[2]: name for name in columns if "." in name} | INSTRUMENT_ALIASES
     options["ignored"] = (*options.get("ignored", ()), "phase", "last", "name", "description")
     table = _table(path, columns, required=["symbol"], aliases=aliases, **options)

@@ -44,6 +44,7 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
     rules, dark = (table(defaults, key) | table(entry, key) for key in ("rules", "dark"))
     entry = defaults | entry
     volume = entry.pop("average_daily_volume", None)
+    shard = str(entry.pop("shard", "")).strip()
     symbol = str(entry.get("symbol", "")).strip().upper()
     if not symbol:
         raise FieldError({"symbol": "is required"})
@@ -60,6 +61,8 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
         if underlying.currency != new.currency:
             raise FieldError({"currency": f"must be the underlying's, {underlying.currency}"})
     check(lambda: instrument_of(new, _DIRECTORY), entry)
+    if shard:
+        _plan_shard(changes, symbol, shard, is_new=old is None)
     if old is None:
         _create(changes, new, entry)
     else:
@@ -68,6 +71,19 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
         _plan_rules(changes, new, rules, dark)
         if volume is not None:
             _plan_volume(changes, new, volume)
+
+
+def _plan_shard(changes: Changes, symbol: str, shard: str, *, is_new: bool) -> None:
+    directory = changes.client.shard_directory  # loaded by the first call, if there are shards
+    if not directory.shards:
+        if (
+            warning := "this venue has no shards; the key shard is ignored"
+        ) not in changes.warnings:
+            changes.warnings.append(warning)
+    elif is_new:
+        changes.shards[symbol] = existing("shard", shard, directory.shards)
+    elif (owner := directory.owner(symbol)) != shard:
+        changes.warnings.append(f"{symbol} stays on {owner}; see `exctl shard move`")
 
 
 def _wanted(old: pb.Instrument | None, entry: Values) -> pb.Instrument:

@@ -117,6 +117,7 @@ async def export(client: AsyncClient) -> Values:
     for symbol, instrument in sorted(state.instruments.items()):
         scale = Scale.of(instrument)
         entry = dump(instrument, scale)
+        entry |= _filled(shard=client.shard_directory.owner(symbol))
         if entry["status"] == "active":
             volume = decimal_of(state.volumes.get(symbol, 0), scale.qty_decimals)
             entry |= _filled(

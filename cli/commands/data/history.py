@@ -52,6 +52,8 @@ def history_files(app: App, store: str | None) -> Iterator[Files]:
 
     if not all(map(importlib.util.find_spec, ("pyarrow", "duckdb", "databento_dbn"))):
         raise OperatorFault("history needs: pip install 'lockstep-exchange[data]'")
+    if store is None and app.connection.shard:
+        app.drive(lambda: asyncio.sleep(0))  # finds the shard's endpoints
     connection = app.connection
 
     async def connect() -> Any:

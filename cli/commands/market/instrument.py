@@ -28,6 +28,7 @@ from exchange.model.price_scale import PriceScale
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
+    from exchange.client.shard_directory import ShardDirectory
 
 instrument = noun("instrument", "Manage instruments.")
 instrument.add_command(import_instruments)
@@ -127,6 +128,7 @@ def add(
 
     if terms["tick_size"] is None:
         raise click.UsageError("--tick-size is required")
+    app.place_on_shard()
     given = _given(terms)
     given.setdefault("qty_decimals", decimal_places(given.get("lot_size", "1")))
     scale = PriceScale.fitting(
@@ -265,7 +267,11 @@ def list_instruments(app: App) -> None:
     Example:
       exctl -o json instrument list
     """
-    found = app.run(lambda client: client.list_instruments())
+
+    async def ask(client: AsyncClient) -> tuple[list[Instrument], ShardDirectory]:
+        return await client.list_instruments(), client.shard_directory
+
+    found, shards = app.run(ask)
     if app.output.form == CSV:
         write_instruments(app, found)
         return
@@ -282,6 +288,7 @@ def list_instruments(app: App) -> None:
             "reference": lambda row: _price(row, row.reference_price),
             "last": lambda row: _price(row, row.last_px),
             "status": lambda row: enum_name(row, "status"),
+            **({"shard": lambda row: shards.owner(row.symbol)} if shards.shards else {}),
         },
     )
 

@@ -84,6 +84,7 @@ def export(app: App, template: str | None, out: Path | None) -> None:
     from exchange.venue.document import TEMPLATES
     from exchange.venue.state import export as read
 
+    app.is_strict = True
     if app.output.form == CSV:
         raise click.UsageError("a venue is not one table; use `exctl instrument list -o csv`")
     if template:
@@ -150,6 +151,9 @@ def write_instruments(app: App, instruments: list[Instrument]) -> None:
 def _apply(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
     from exchange.venue.apply import plan, send
     from exchange.venue.changes import Stage
+
+    app.is_strict = True
+    app.place_on_shard()
 
     async def work(client: AsyncClient) -> None:
         changes = await plan(client, source)

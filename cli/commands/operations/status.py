@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -106,7 +106,7 @@ def status(app: App, watch: bool, every: float, wide: bool) -> None:
     """Show each node's role, health and progress.
 
     Unknown values are left empty. Exits with 5 if an alarm is raised or an endpoint does not
-    answer, and with 3 if none does.
+    answer, and with 3 if none does. It covers all shards, unless --shard names one.
 
     \b
     Examples:
@@ -115,16 +115,36 @@ def status(app: App, watch: bool, every: float, wide: bool) -> None:
       exctl -o json status
       exctl status --watch
     """
-    from cli.inspection.cluster_view import ask_all
+    from cli.inspection.cluster_view import ask_shards
 
     while True:
-        view = app.drive(lambda: ask_all(app.connection))
+        views = app.drive(lambda: ask_shards(app.connection))
         if watch and app.output.is_table:
             click.clear()
-        code = show(app, view, wide=wide)
+        code = show(app, views[""], wide=wide) if "" in views else _show_shards(app, views, wide)
         if not watch:
             sys.exit(code)
         time.sleep(every)
+
+
+def _show_shards(app: App, views: dict[str, ClusterView], wide: bool) -> int:
+    if app.output.form == TABLE:
+        for index, (name, view) in enumerate(views.items()):
+            click.echo(f"\nshard {name}" if index else f"shard {name} (home)")
+            show(app, view, wide=wide)
+    elif app.output.is_table:
+        shown = ["shard", *(name for name, is_wide in CLUSTER.items() if wide or not is_wide)]
+        rows = [(name, node) for name, view in views.items() for node in view.nodes]
+        cells = [[name, *(CELLS[column](node) for column in shown[1:])] for name, node in rows]
+        app.output.table(shown, cells)
+    else:
+        told = {name: _document(app, view) for name, view in views.items()}
+        app.output.record({**next(iter(told.values())), "shards": told}, {})
+    for name, view in views.items():
+        if not view.answers:
+            warn(f"shard {name} IS DOWN")
+    is_healthy = all(view.answers and view.is_healthy for view in views.values())
+    return exit_codes.OK if is_healthy else exit_codes.UNHEALTHY
 
 
 def ask_nodes(app: App) -> ClusterView:
@@ -145,14 +165,12 @@ def _tell_errors(view: ClusterView) -> int:
 
 def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
     """Print what the endpoints said; the exit status."""
-    from exchange.client import as_dict
-
     if not view.answers:
         return _tell_errors(view)
     for endpoint in view.errors:
         warn(f"no answer from {endpoint}")
-    services = app.drive(lambda: _services(app, view))
     if app.output.is_table:
+        services = app.drive(lambda: _services(app, view))
         columns = SINGLE if view.register is None else CLUSTER
         shown = [name for name, is_wide in columns.items() if wide or not is_wide]
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
@@ -170,24 +188,30 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
             click.echo()
             show_services(app, services, wide=wide)
     else:
-        told = as_dict(view.newest)
-        told["nodes"] = [as_dict(node) for node in view.nodes]
-        told["services"] = [as_dict(service) for service in services]
-        told["unreachable"] = sorted(view.errors)
-        app.output.record(told, {})
+        app.output.record(_document(app, view), {})
     return exit_codes.OK if view.is_healthy else exit_codes.UNHEALTHY
+
+
+def _document(app: App, view: ClusterView) -> dict[str, Any]:
+    from exchange.client import as_dict
+
+    told = as_dict(view.newest) if view.answers else {}
+    told["nodes"] = [as_dict(node) for node in view.nodes]
+    told["services"] = [as_dict(service) for service in app.drive(lambda: _services(app, view))]
+    told["unreachable"] = sorted(view.errors)
+    return told
 
 
 async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
     """The registry of the first serving data node. Nodes of release 0.1.0 have none."""
     from cli.inspection.cluster_view import ASK_S
     from exchange.client import ClientError
-    from exchange.client.endpoints import parse_endpoints
 
-    asked = [one for one in parse_endpoints(app.connection.endpoints) if one not in view.errors]
-    for endpoint, answer in zip(asked, view.answers, strict=False):
+    for endpoint, answer in zip(view.endpoints, view.answers, strict=True):
         if answer.nodes[0].may_serve or answer.nodes[0].role in {"standby", "dr"}:
-            async with app.connection.client(endpoint=endpoint, timeout_s=ASK_S) as client:
+            async with app.connection.client(
+                endpoint=endpoint, timeout_s=ASK_S, routed=False
+            ) as client:
                 with suppress(ClientError):
                     return await client.services()
     return []

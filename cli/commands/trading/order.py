@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -119,7 +120,7 @@ def submit(
             **instructions,
         )
         await _explain(app, client, outcome, member)
-        return await _scales(app, client), outcome
+        return await _scales(app, client, outcome.reports), outcome
 
     _tell(app, *app.run(work, member=member))
 
@@ -146,7 +147,7 @@ def cancel(
         outcome = await client.cancel_order(
             orig_cl_ord_id, order_id=order_id or 0, cl_ord_id=cl_ord_id
         )
-        return await _scales(app, client), outcome
+        return await _scales(app, client, outcome.reports), outcome
 
     _tell(app, *app.run(work, member=member))
 
@@ -199,7 +200,7 @@ def replace(
             terms=terms,
         )
         await _explain(app, client, outcome, member)
-        return await _scales(app, client), outcome
+        return await _scales(app, client, outcome.reports), outcome
 
     _tell(app, *app.run(work, member=member))
 
@@ -264,7 +265,7 @@ def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None) -> 
 
     async def work(client: AsyncClient) -> tuple[Scales, Order]:
         found = await client.get_order(cl_ord_id, order_id=order_id or 0, member=member or "")
-        return await _scales(app, client), found
+        return await _scales(app, client, [found]), found
 
     scales, found = app.run(work, member=member)
     columns = _order_columns(scales)
@@ -293,7 +294,7 @@ def list_orders(
         found = await client.list_orders(
             symbol=symbol, live_only=live, limit=limit, member=member or "", account=account
         )
-        return await _scales(app, client), found
+        return await _scales(app, client, found), found
 
     scales, found = app.run(work, member=member)
     app.output.rows("orders", found, _order_columns(scales))
@@ -335,10 +336,11 @@ async def _explain(
     warn(f"{reason}: {text}")
 
 
-async def _scales(app: App, client: AsyncClient) -> Scales:
-    if not app.output.is_table:
-        return scales_of(())
-    return scales_of(await client.list_instruments())
+async def _scales(app: App, client: AsyncClient, rows: Iterable[Any]) -> Scales:
+    symbols = {row.symbol for row in rows if row.symbol} if app.output.is_table else set()
+    if len(symbols) > 1:
+        return scales_of(await client.list_instruments())
+    return scales_of([await client.get_instrument(symbol) for symbol in symbols])
 
 
 def _tell(app: App, scales: Scales, outcome: OrderOutcome) -> None:

@@ -126,6 +126,8 @@ class ShardServicer:
                     raise check.fault("shard", f"{row.shard[:40]!r} is not one of {known}")
                 before, near = current(row.symbol), current(row.near)
                 if before is None or before.shard == row.unused_on:
+                    if near and row.shard not in {"", near.shard}:
+                        raise _refused(f"{row.symbol} must be on {near.shard}, like {row.near}")
                     name = row.shard or (near.shard if near else min(names, key=counts.__getitem__))
                     new[row.symbol] = Placement(name, before.moves + 1 if before else 0)
                     counts[name] += 1
