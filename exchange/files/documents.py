@@ -18,6 +18,7 @@ from exchange.files.text import read_text
 from exchange.model.spelling import choose, suggestion
 
 T = TypeVar("T")
+_PASTED = {"\u00a0": "a no-break space", "\u201c": "curly quotes", "```": "a code fence"}
 
 
 def load(path: Path | str, kind: type[T], *, parse_float: Callable[[str], Any] = float) -> T:
@@ -39,7 +40,9 @@ def parse(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[str, 
             return dict(json.loads(text, parse_float=parse_float, object_pairs_hook=_unique))
         return tomllib.loads(text, parse_float=parse_float)
     except ValueError as error:
-        raise OperatorFault(f"is not {form}: {error}") from error
+        pasted = next((name for mark, name in _PASTED.items() if mark in text), "")
+        hint = f"; the file has {pasted}, as text copied from a web page often does" * bool(pasted)
+        raise OperatorFault(f"is not {form}: {error}{hint}") from error
     except RecursionError:
         raise OperatorFault("is nested too deeply") from None
 

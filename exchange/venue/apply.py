@@ -9,6 +9,7 @@ from functools import partial
 
 from exchange.client import AsyncClient, ClientError
 from exchange.files.tables import refuse
+from exchange.model.rules_version import RULES_9
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.document import Source, Venue
 from exchange.venue.fields import FieldError, Values
@@ -45,6 +46,11 @@ async def plan(client: AsyncClient, source: Source) -> Changes:
     plan_schedules(changes, source, time.time_ns())
     refuse(source.path, source.first_errors())
     warn_of_mistakes(changes)
+    if changes.items and state.rules_version < RULES_9:
+        changes.warnings.append(
+            f"this market runs rules version {state.rules_version}, which refuses opening "
+            "balances and newer terms; run `exctl cluster upgrade` first"
+        )
     if venue == Venue():
         changes.warnings.append(f"{source.path} has no entries")
     return changes

@@ -115,5 +115,8 @@ def test_a_released_directory_opens_whole_and_trades(shape, end, tmp_path):
         sell = ("order", "submit", "--member", "bob", "ABC", "sell", "1", "99.50", "--cl-ord-id")
         assert exctl.json(*sell, "b2")["poss_dup"]
         assert exctl.json(*sell, "b3")["reports"][-1]["trade_id"] == "3"
+        coin = exctl.json("instrument", "add", "C", "--asset-class", "crypto", "--tick", "1")
+        assert coin["max_order_qty"] == str(2**40)
+        assert "cluster upgrade" in exctl("member", "import", "-", stdin="name\nnew").stderr
     finally:
         exchange("down", "--data", str(data))

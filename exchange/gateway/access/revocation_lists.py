@@ -127,7 +127,7 @@ def _check(
         if isinstance(value, x509.DeltaCRLIndicator) or (
             isinstance(value, x509.IssuingDistributionPoint) and value.indirect_crl
         ):
-            raise ValueError(f"the list of {who} is no complete one of its own authority")
+            raise ValueError(f"the list of {who} is not a complete list from its own CA")
 
 
 @functools.lru_cache(CERTIFICATES_KNOWN_MAX)

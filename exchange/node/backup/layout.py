@@ -168,7 +168,7 @@ class Backup:
 
     def _read_manifest(self) -> tuple[_Envelope, Manifest]:
         if not (self.path / MANIFEST).is_file():
-            raise self._damaged(MANIFEST, "it is missing: this is no backup, or an unfinished one")
+            raise self._damaged(MANIFEST, "it is missing: this is not a finished backup")
         try:
             envelope = msgspec.json.decode((self.path / MANIFEST).read_bytes(), type=_Envelope)
             if hashlib.sha256(bytes(envelope.backup)).hexdigest() != envelope.sha256:

@@ -32,7 +32,7 @@ def open_data(config: NodeConfig) -> DataDirectory:
     Raises StorageError; a ForeignDataError too where its entries are of another engine version.
     """
     if config.durability != "sync":
-        log.warning('durability = "%s" is no more: taken as "sync"', config.durability)
+        log.warning('durability = "%s" is no longer supported; using "sync"', config.durability)
     path = Path(config.data_dir)
     cluster_id = config.cluster_id
     if not cluster_id and read_marker(path) is None:

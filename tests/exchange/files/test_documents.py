@@ -58,8 +58,8 @@ def test_spellings_of_one_duration():
 
 @pytest.mark.parametrize(
     ("text", "error"),
-    [('{"a":1,"a":2}', "twice"), ("a=" + "[" * 5000, "deep|nested")],
-    ids=["duplicate", "deep"],
+    [('{"a":1,"a":2}', "twice"), ("a=" + "[" * 5000, "deep|nested"), ("a =\u00a01", "no-break")],
+    ids=["duplicate", "deep", "pasted"],
 )
 def test_malformed_documents(text, error):
     with pytest.raises(OperatorFault, match=error):

@@ -184,7 +184,7 @@ def test_a_list_that_cannot_be_used_changes_nothing_and_is_an_alarm(tmp_path: Pa
     lists.write(until=now + DAY, signer=tmp_path / "other")
     assert "no authority of tls.client_ca_file signed" in told()
     lists.write(until=now + DAY, signer=lists.folder, delta=x509.DeltaCRLIndicator(1))
-    assert "is no complete one" in told()
+    assert "is not a complete list" in told()
     path.write_bytes(whole[: len(whole) // 2])
     assert "holds no revocation list" in told()
     path.write_bytes(whole.replace(b"M", b"!"))

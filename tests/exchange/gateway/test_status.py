@@ -142,3 +142,9 @@ def test_service_config_never_retries_a_cluster_operation() -> None:
 
 def test_metric_labels_are_spelled_as_in_grpc_go() -> None:
     assert {"OK", "Canceled", "InvalidArgument"} <= set(CODE_NAMES.values())
+
+
+def test_metrics_spell_codes_as_grpc_go_does() -> None:
+    from exchange.gateway.metrics import CODE_NAMES
+
+    assert {"OK", "Canceled", "DeadlineExceeded"} <= set(CODE_NAMES.values())

@@ -122,7 +122,7 @@ def test_a_durability_that_is_no_more_is_taken_as_sync(
 ) -> None:
     with open_data(config(tmp_path, durability="metasync_off")) as data:
         data.journal.append([(1, b"one")])
-    assert 'taken as "sync"' in caplog.text
+    assert 'using "sync"' in caplog.text
 
 
 async def test_it_serves_health_and_says_where(tmp_path: Path) -> None:
