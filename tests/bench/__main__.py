@@ -38,6 +38,7 @@ from tests.bench.market_data_bench import bench_market_data
 from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
 from tests.bench.replicated_bench import bench_replicated
+from tests.bench.shard_bench import bench_shards
 from tests.bench.snapshot_bench import bench_snapshot
 from tests.bench.stranger_bench import bench_strangers
 from tests.bench.venue_bench import bench_venue
@@ -54,6 +55,7 @@ SECTIONS: dict[str, Bench] = {
     "pipeline": lambda report, where, quick: bench_pipeline(report, where, quick=quick),
     "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
+    "shards": lambda report, where, quick: bench_shards(report, where, quick=quick),
     "fix": lambda report, where, quick: bench_fix(report, where, quick=quick),
     "codec": lambda report, _, quick: bench_codec(report, quick=quick),
     "core": lambda report, _, quick: bench_core(report, quick=quick),

@@ -201,6 +201,9 @@ class Connection(asyncio.Protocol):
         if data and not self._transport.is_closing():
             self._transport.write(data)
 
+    def _say(self, text: str) -> None:
+        self._write(soup.packet(soup.DEBUG, text.encode("ascii", "replace")))
+
     def _wait(self, step: Step) -> None:
         self._is_waiting = True
         if not self._transport.is_closing():
@@ -316,7 +319,14 @@ class Connection(asyncio.Protocol):
                 await _wait_out(error)
         self._spawn(partial(self._end_with, partial(core.session_closed, session_id)))
         self._reports = reports = Reports(port, core.directory, native=native)
-        self._requests = Requests(port, session_id, core.directory, reports.renamed, native=native)
+        self._requests = Requests(
+            port,
+            session_id,
+            core.directory,
+            reports.renamed,
+            native=native,
+            on_wrong_shard=self._say,
+        )
         after = 0
         while views := await core.query(partial(_open_orders, port.member_id, after)):
             after = views[-1].order.order_id
@@ -369,7 +379,7 @@ class Connection(asyncio.Protocol):
                     )
             if self._soup.is_accepted:
                 self._origin.record("logout", reason)
-            self._write(soup.packet(soup.DEBUG, reason.encode("ascii", "replace")))
+            self._say(reason)
             self._transport.close()
             await self._checkpoint()
         finally:

@@ -7,6 +7,7 @@ comes from the log, and any node can replay it.
 from __future__ import annotations
 
 import itertools
+from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -37,6 +38,7 @@ class Requests:
 
     Args:
         renamed: the present ids of reduced orders, by token.
+        on_wrong_shard: gets the name and endpoints of the shard of an order that will be rejected.
 
     Attributes:
         template: the record of an Enter Order; clear it when reference data changes.
@@ -50,7 +52,9 @@ class Requests:
         renamed: dict[bytes, str],
         *,
         native: bool,
+        on_wrong_shard: Callable[[str], None] = lambda _: None,
     ) -> None:
+        self._on_wrong_shard = on_wrong_shard
         self._port, self._session_id, self._directory = port, session_id, directory
         self._renamed = renamed
         self._cancels = itertools.count(1)
@@ -106,7 +110,10 @@ class Requests:
         fields = m.ENTER.unpack_from(message)
         token, side, shares, stock, price, seconds, firm, display, capacity, min_qty, cross = fields
         member_id, is_market = self._port.member_id, price == m.MARKET_PRICE
-        listed = self._directory.instrument_by_symbol(stock.decode("latin-1").strip(" \0"))
+        symbol, shards = stock.decode("latin-1").strip(" \0"), self._directory.shards
+        listed = self._directory.instrument_by_symbol(symbol)
+        if shards.is_elsewhere(symbol):
+            self._on_wrong_shard(shards.wrong_shard(symbol).message)
         account = self._directory.account_by_name(member_id, firm.decode("latin-1").strip(" \0"))
         direction, mark = m.SIDES.get(side, (0, 0))
         tif = _time_in_force(seconds) if cross in b"N " else m.CROSSES.get(cross, 0)
