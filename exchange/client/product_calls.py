@@ -6,7 +6,7 @@ does so again after a lost connection.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Iterable, Mapping
+from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from decimal import Decimal
 from typing import Any, Self
@@ -16,6 +16,7 @@ from exchange.api.v1.market_product_service_pb2_grpc import MarketProductService
 from exchange.client.decimals import Number
 from exchange.client.errors import ClientError, UnavailableError
 from exchange.client.service_calls import ServiceCalls
+from exchange.client.shard_streams import routed_messages
 from exchange.client.streams import ResumingStream, messages_of, news
 
 
@@ -23,6 +24,8 @@ class ProductCalls(ServiceCalls):
     """MarketProductService."""
 
     _product_endpoints: tuple[str, ...] = ()
+    _product_cluster: Sequence[str] = ()
+    """Whose service that is; a view of another shard starts as a copy."""
 
     async def quotes(self, *symbols: str) -> list[pb.Quote]:
         """Best bid, best offer and last trade."""
@@ -122,17 +125,26 @@ class ProductCalls(ServiceCalls):
         return list((await self._product(request)).instruments)
 
     async def _product_client(self) -> Self:
-        if not self._product_endpoints:
+        if not self._product_endpoints or self._product_cluster is not self.endpoints:
             try:
                 self._product_endpoints = tuple((await self.service_client("marketdata")).endpoints)
+                self._product_cluster = self.endpoints
             except ClientError as error:
                 if error.fault.code != "UNIMPLEMENTED":
                     raise
                 return self  # not a node: this is the service's own port, or a replay
         return self.redirected(self._product_endpoints)
 
+    async def _has_shards(self) -> bool:
+        if not self._runs_per_shard("marketdata"):
+            await self._product_client()  # may reveal that there are shards
+        return self._runs_per_shard("marketdata")
+
     async def _product(self, request: Any) -> Any:
-        api = (await self._product_client()).api(MarketProductServiceStub)
+        if await self._has_shards():
+            api = await self.service("marketdata", MarketProductServiceStub)
+        else:
+            api = (await self._product_client()).api(MarketProductServiceStub)
         try:
             return await getattr(api, _method_of(request))(request)
         except UnavailableError:
@@ -146,13 +158,21 @@ class ProductCalls(ServiceCalls):
 
     async def _product_messages(self, request: Any) -> AsyncGenerator[Any, None]:
         self._product_endpoints = ()
-        client = await self._product_client()
+        named = getattr(request, "symbols", None)
 
-        def open_stream(_: int) -> Any:
-            method = getattr(client.line.stub(MarketProductServiceStub), _method_of(request))
-            return method(request, metadata=client.metadata)
+        def open_stream(via: ProductCalls, _: int, symbols: Sequence[str]) -> Any:
+            method = getattr(via.line.stub(MarketProductServiceStub), _method_of(request))
+            return method(
+                type(request)(symbols=symbols) if named else request, metadata=via.metadata
+            )
 
-        async with aclosing(messages_of(client, open_stream, 0)) as messages:
+        symbols = [request.symbol] if hasattr(request, "symbol") else list(named or ())
+        if await self._has_shards():
+            source = routed_messages(self, open_stream, symbols, service="marketdata")
+        else:
+            client = await self._product_client()
+            source = messages_of(client, lambda seq: open_stream(client, seq, symbols), 0)
+        async with aclosing(source) as messages:
             async for message in messages:
                 yield message
 

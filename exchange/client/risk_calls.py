@@ -16,6 +16,7 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.commands import new_id
 from exchange.client.decimals import Number, price_units, quantity_units
 from exchange.client.reference_data_calls import ReferenceDataCalls
+from exchange.client.shard_portfolios import summed
 from exchange.model.price_scale import PriceScale
 
 Answer = TypeVar("Answer")
@@ -178,9 +179,14 @@ class RiskCalls(ReferenceDataCalls):
         return await self._whole(self._risk.GetRiskSettings, pb.GetRiskSettingsRequest())
 
     async def portfolios(self, member: str = "", account: str = "") -> list[pb.Portfolio]:
-        """Money, holdings and limits of a member's accounts; "" = the caller's, all of them."""
+        """Money, holdings and limits of a member's accounts; "" = the caller's, all of them.
+
+        On a venue with shards they are sums over all, and an order can spend only its shard's part.
+        """
         request = pb.GetPortfolioRequest(member=member, account=account)
-        return await self._pages(self._risk.GetPortfolio, request, lambda page: page.portfolios)
+        return summed(
+            await self._pages(self._risk.GetPortfolio, request, lambda page: page.portfolios)
+        )
 
     async def instrument_of_trade(self, trade_id: int) -> Instrument:
         """The instrument of a trade that can still be corrected."""

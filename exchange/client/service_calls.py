@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing
 from functools import partial
 from typing import Any, Self
 
@@ -11,10 +12,13 @@ import grpc
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub, RuntimeServiceStub
-from exchange.client.caller import CLIENT_CLOSED, Caller
+from exchange.client.caller import CLIENT_CLOSED
 from exchange.client.errors import Fault, UnavailableError, error_of, read_fault
 from exchange.client.events import EventCursor, Page, Position
 from exchange.client.retry import Attempts
+from exchange.client.shard_calls import first_answer
+from exchange.client.shard_routing import ShardRouting
+from exchange.client.shard_services import PER_SHARD, shards_of
 from exchange.client.streams import CallEndedError, ResumingStream, messages_of, read_message
 from exchange.model.event_scan import Kinds
 
@@ -38,7 +42,7 @@ class Api:
         return partial(self._invoke, method)
 
 
-class ServiceCalls(Caller):
+class ServiceCalls(ShardRouting):
     """Calls for services and their clients."""
 
     def api(self, stub: type) -> Api:
@@ -83,8 +87,55 @@ class ServiceCalls(Caller):
             await asyncio.sleep(REGISTRATION_S / 8)
 
     async def service(self, name: str, stub: type) -> Api:
-        """The RPCs of a generated stub class, served by the service of that name."""
-        return (await self.service_client(name)).api(stub)
+        """The RPCs of a generated stub class, served by the service of that name.
+
+        Of a service that runs once per shard, each call goes to the copy that has its symbol,
+        order or trade. Without one it raises SHARD_REQUIRED, except for market data.
+        """
+        if not self._runs_per_shard(name):
+            client = await self.service_client(name)  # may reveal that there are shards
+            if not self._runs_per_shard(name):
+                return client.api(stub)
+        return Api(partial(self._invoke_on_shards, name, stub))
+
+    def _runs_per_shard(self, name: str) -> bool:
+        return name in PER_SHARD and self.is_routed and len(self.shard_directory.shards) > 1
+
+    def _invoke_on_shards(self, name: str, stub: type, rpc: str, request: Any) -> Any:
+        async def stream() -> AsyncGenerator[Any, None]:
+            (shard,) = await shards_of(self, name, request, may_split=False)
+            api = await self.via(shard).service(name, stub)
+            async with aclosing(getattr(api, rpc)(request)) as messages:
+                async for message in messages:
+                    yield message
+
+        async def attempt() -> tuple[Any, int]:
+            parts = await shards_of(self, name, request, may_split=name == "marketdata")
+            calls = [self._on_copy(shard, name, stub, rpc, part) for shard, part in parts.items()]
+            if rpc == "DeleteIndex":
+                return await first_answer(calls), 1
+            first, *others = await asyncio.gather(*calls)
+            for other in others:
+                first.MergeFrom(other)
+            return first, 1
+
+        async def unary() -> Any:
+            return (await self.following(attempt))[0]
+
+        is_stream = isinstance(
+            getattr(self.line.stub(stub), rpc), grpc.aio.UnaryStreamMultiCallable
+        )
+        return stream() if is_stream else unary()
+
+    async def _on_copy(self, shard: str, name: str, stub: type, rpc: str, request: Any) -> Any:
+        known = self.shard_directory.services
+        if (shard, name) not in known:
+            known[shard, name] = (await self.via(shard).service_client(name)).endpoints
+        try:
+            return await getattr(self.redirected(known[shard, name]).api(stub), rpc)(request)
+        except UnavailableError:
+            known.pop((shard, name), None)
+            raise
 
     def _invoke(self, stub: type, name: str, request: Any) -> Any:
         method = getattr(self._route.stub(stub), name)

@@ -19,6 +19,7 @@ class ShardDirectory:
         shards: by name, in the order of their numbers.
         owners: the shard of each placed symbol.
         recent: the shard of each recent client order id.
+        services: the endpoints of services that run per shard, by shard and name.
         unconfirmed: shards that have not confirmed a change made through this client, and why.
         placement: the shard for new symbols; "" = the home shard chooses.
         missing: if set, lists and commands for all shards return what the others answered, and note
@@ -31,6 +32,7 @@ class ShardDirectory:
         self.owners: dict[str, str] = {}
         self.recent: dict[str, str] = {}
         self._older: dict[str, str] = {}
+        self.services: dict[tuple[str, str], tuple[str, ...]] = {}
         self.unconfirmed: dict[str, str] = {}
         self.placement = ""
         self.missing: dict[str, str] | None = None

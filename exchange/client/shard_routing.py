@@ -488,7 +488,7 @@ _BY_NAME = _table(
 )
 _WITHOUT_SYMBOL = _table(
     (_R._page, "ListOrders GetPositions ListInstruments GetTradingStatus ListApprovals"),
-    (_R._page, "ListKillSwitches"),
+    (_R._page, "ListKillSwitches GetPortfolio"),
     (_R._risk_settings, "GetRiskSettings"),
     (_R._everywhere, "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch EmergencyClose"),
     (_R._everywhere, "OpenSession CloseSession SetSchedule SetDayEnds"),

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, suppress
+from functools import partial
 from typing import Any
 
 from exchange.client.errors import (
@@ -30,6 +31,8 @@ BEGIN_S = 2.0
 Open = Callable[[Any, int, Sequence[str]], Any]
 """Opens the call on a client, from a sequence number, for the given symbols (none = all)."""
 
+Read = Callable[[Any, Sequence[str], int], AsyncGenerator[Any, None]]
+
 
 class Positioned:
     """A message of one shard whose `seq` is the position of the merged stream."""
@@ -48,16 +51,21 @@ async def routed_messages(
     start_seq: int = 0,
     *,
     is_history: bool = False,
+    service: str = "",
 ) -> AsyncGenerator[Any, None]:
-    """As `messages_of`. `is_history`: the stream holds facts, not snapshots and their updates."""
+    """As `messages_of`. `is_history`: the stream holds facts, not snapshots and their updates.
+
+    `service`: it is served by each shard's copy of that service instead of the nodes.
+    """
+    read = partial(_from, open_stream=open_stream, service=service)
     while True:
         if not (client.is_routed and client.shard_directory.shards):
-            source = _from(client, open_stream, symbols, start_seq)
+            source = read(client, symbols, start_seq)
         elif len(symbols) == 1:
             view = client.via(client.shard_directory.owner(symbols[0]))
-            source = _from(view, open_stream, symbols, start_seq)
+            source = read(view, symbols, start_seq)
         else:
-            source = _Merge(client, open_stream, symbols, is_history=is_history).run(start_seq)
+            source = _Merge(client, read, symbols, is_history=is_history).run(start_seq)
         has_begun = False
         try:
             async with aclosing(source):
@@ -75,19 +83,23 @@ async def routed_messages(
                 await asyncio.sleep(REDIRECT_S_MAX / 2)
 
 
-def _from(
-    client: Any, open_stream: Open, symbols: Sequence[str], seq: int
+async def _from(
+    client: Any, symbols: Sequence[str], seq: int, *, open_stream: Open, service: str
 ) -> AsyncGenerator[Any, None]:
-    return messages_of(client, lambda start: open_stream(client, start, symbols), seq)
+    client = await client.service_client(service) if service else client
+    messages = messages_of(client, lambda start: open_stream(client, start, symbols), seq)
+    async with aclosing(messages):
+        async for message in messages:
+            yield message
 
 
 class _Merge:
     """The streams of several shards as one. It outlasts a shard that is down."""
 
     def __init__(
-        self, client: ShardRouting, open_stream: Open, symbols: Sequence[str], *, is_history: bool
+        self, client: ShardRouting, read: Read, symbols: Sequence[str], *, is_history: bool
     ) -> None:
-        self._client, self._open, self._is_history = client, open_stream, is_history
+        self._client, self._from, self._is_history = client, read, is_history
         shards = client.shard_directory.shards
         self._symbols = client.split(symbols) or {name: [] for name in shards}
         self._shifts = {name: SEQ_BITS * shards[name].number for name in self._symbols}
@@ -145,7 +157,7 @@ class _Merge:
     async def _read(self, name: str, seq: int) -> None:
         try:
             while True:
-                source = _from(self._client.via(name), self._open, self._symbols[name], seq)
+                source = self._from(self._client.via(name), self._symbols[name], seq)
                 try:
                     async with aclosing(source):
                         async for message in source:

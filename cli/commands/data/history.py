@@ -44,8 +44,11 @@ OUT = click.Path(dir_okay=False, path_type=Path)
 
 
 @contextmanager
-def history_files(app: App, store: str | None) -> Iterator[Files]:
-    """The files of a store, or those of the running service. Any thread may read them."""
+def history_files(app: App, store: str | None, symbols: Sequence[str] = ()) -> Iterator[Files]:
+    """The files of a store, or those of the running service. Any thread may read them.
+
+    On a sharded venue they are those of the shard that has the symbols.
+    """
     from exchange.client import ClientError
     from exchange.client.blocking import LoopThread
     from exchange.services.history.files import ServedFiles, history_api, open_store
@@ -59,11 +62,15 @@ def history_files(app: App, store: str | None) -> Iterator[Files]:
     async def connect() -> Any:
         return connection.client()
 
+    async def api_of(client: Any) -> Any:
+        names = {await client.shard_of(one) for one in symbols} - {""} if client.is_routed else ()
+        return await history_api(await client.shard(*names) if len(names) == 1 else client)
+
     thread, client = LoopThread(), None
     try:
         if store is None:
             client = thread.run(connect())
-            yield ServedFiles(thread.run(history_api(client)), thread.run)
+            yield ServedFiles(thread.run(api_of(client)), thread.run)
         elif (files := open_store(store)).names("events"):
             yield files
         else:
@@ -136,7 +143,7 @@ def export_table(app: App, /, table: str, out: Path, store: str | None, **filter
       exctl history export trades --out trades.parquet
       exctl history export candles --symbol ABC --interval 5m --from -1d --out abc.csv
     """
-    with history_files(app, store) as files:
+    with history_files(app, store, filters["symbols"]) as files:
         from exchange.services.history.export import format_of
         from exchange.services.history.sql import database
 

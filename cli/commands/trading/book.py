@@ -53,7 +53,7 @@ def book(
 
     instrument: Any
     if at is not None:
-        with history_files(app, store) as files:
+        with history_files(app, store, [symbol]) as files:
             from exchange.services.history.archive import Archive
             from exchange.services.history.past_book import past_book
 
