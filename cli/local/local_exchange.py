@@ -58,6 +58,14 @@ def read_endpoint(data: Path) -> Running | None:
         return None  # absent, or not written by us: then there is no endpoint to know
 
 
+def home_endpoint(data: Path) -> str:
+    """The nodes of a sharded venue's home shard; "" for any other."""
+    try:
+        return str(next(iter(json.loads((data / ENDPOINT_FILE).read_bytes())["shards"].values())))
+    except (OSError, ValueError, KeyError):
+        return ""
+
+
 def write_endpoint(data: Path, endpoint: str, **more: object) -> None:
     """Say that this process serves `data` at `endpoint`; readers see it whole or not at all."""
     text = json.dumps(

@@ -24,19 +24,22 @@ BACKOFF_S_MAX = 30.0
 class ServiceProcess:
     """The child stops when its stdin closes, so it cannot outlive this process."""
 
-    def __init__(self, data: Path, environment: dict[str, str], *, enabled: bool) -> None:
+    def __init__(
+        self, data: Path, environment: dict[str, str], *, enabled: bool, per_shard: bool = False
+    ) -> None:
+        self._per_shard = per_shard
         self._data, self._environment, self._enabled = data, environment, enabled
         self._child: subprocess.Popen[bytes] | None = None
         self._task: asyncio.Task[None] | None = None
         self._started = asyncio.Event()
 
-    async def start(self, endpoints: str) -> None:
+    async def start(self, endpoints: str, *, wait: bool = True) -> None:
         """Wait until the services run or have failed. Either way the market stays up."""
         self._forget()
         if self._enabled:
             self._task = asyncio.create_task(self._supervise(endpoints), name="services")
             try:
-                await asyncio.wait_for(self._started.wait(), START_S)
+                await asyncio.wait_for(self._started.wait(), START_S if wait else 0)
             except TimeoutError:
                 self._notify([f"the services are still starting; see {self._data / LOG_FILE}"])
 
@@ -73,6 +76,7 @@ class ServiceProcess:
         command = [sys.executable, "-P", "-m", "cli.exchange", "service", "run"]
         command += ["--endpoints", endpoints, "--data", str(data / DATA_DIR)]
         command += ["--supervised", str(data / SERVICES_FILE)]
+        command += ["--per-shard"] if self._per_shard else []
         if (data / CONFIG_FILE).exists():
             command += ["--config", str(data / CONFIG_FILE)]
         with log.open("ab") as errors:

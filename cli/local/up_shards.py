@@ -73,7 +73,7 @@ def run_shards(
         click.echo(f"exchange: {error}", err=True)
         return exit_codes.REFUSED
     move_in(log, data)
-    venue = LocalVenue(data, ServiceProcess(data, environment(), enabled=with_services))
+    venue = LocalVenue(data, with_services=with_services)
     try:
         return asyncio.run(venue.run(demo_seed, bare=bare))
     finally:
@@ -84,9 +84,13 @@ def run_shards(
 class LocalVenue:
     """The shards, the mirror and the services of one data directory."""
 
-    def __init__(self, data: Path, services: ServiceProcess) -> None:
-        self._data, self._services = data, services
+    def __init__(self, data: Path, *, with_services: bool) -> None:
+        self._data = data
         self._shards = [WatchedShard(shard, data) for shard in local_shards(data)]
+        self._services = [
+            ServiceProcess(path, environment(), enabled=with_services, per_shard=path is not data)
+            for path in (data, *(one.shard.data for one in self._shards[1:]))
+        ]
         self._supervisor = Supervisor([], tell_now)
         self._supervisor.watched += self._shards
         self._alarms: dict[str, str] = {}
@@ -107,7 +111,7 @@ class LocalVenue:
             serving.cancel()
             await asyncio.wait([serving])
             tell_failure(serving)
-            await self._services.stop()
+            await asyncio.gather(*(each.stop() for each in self._services))
             left = await asyncio.to_thread(self._supervisor.stop)
         for name in left:
             click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
@@ -157,7 +161,12 @@ class LocalVenue:
         data, everywhere = self._data, ",".join(shards.values())
         if not stopped:
             await give_demo(everywhere, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S)
-        await self._services.start(next(iter(shards.values())))
+        await asyncio.gather(
+            *(
+                each.start(endpoints, wait=name not in stopped)
+                for each, (name, endpoints) in zip(self._services, shards.items(), strict=True)
+            )
+        )
         write_endpoint(data, everywhere, shards=shards)
         click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
         for one in self._shards:

@@ -12,7 +12,7 @@ import click
 from cli.framework import exit_codes
 from cli.framework.logs import start_logging
 from cli.framework.verb import noun
-from cli.local.local_exchange import DEFAULT_DATA, running
+from cli.local.local_exchange import DEFAULT_DATA, home_endpoint, running
 from cli.local.service_process import SERVICES_FILE
 
 service = noun("service", "Services around the cluster: run, list.")
@@ -41,8 +41,12 @@ def list_command() -> None:
 @click.option("--data", type=click.Path(path_type=Path), help="Directory of the services' state.")
 @click.option("--token-file", type=click.Path(path_type=Path), help="Token for the cluster.")
 @click.option("--set", "overrides", multiple=True, metavar="KEY=VALUE", help="Override a setting.")
+@click.option(
+    "--per-shard", is_flag=True, help="Without NAMES, only those that run once per shard."
+)
 @click.option("--supervised", type=click.Path(path_type=Path), hidden=True)
 def run_command(
+    *,
     names: tuple[str, ...],
     config: Path | None,
     endpoints: str | None,
@@ -50,6 +54,7 @@ def run_command(
     token_file: Path | None,
     overrides: tuple[str, ...],
     supervised: Path | None,
+    per_shard: bool,
 ) -> None:
     """Run services in this process until Ctrl-C; without NAMES, the default ones.
 
@@ -75,10 +80,10 @@ def run_command(
         click.echo(json.dumps(lines + skipped) if supervised else "\n".join(lines + skipped))
 
     try:
-        services, skipped = choose_services(names)
+        services, skipped = choose_services(names, per_shard=per_shard)
         table = load(config, dict) if config else {}
         if "endpoints" not in table and not endpoints and (local := running(DEFAULT_DATA)):
-            endpoints = local.endpoint
+            endpoints = home_endpoint(DEFAULT_DATA) or local.endpoint
         flags = {
             "endpoints": endpoints,
             "data_dir": data and data.resolve(),

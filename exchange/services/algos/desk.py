@@ -29,7 +29,8 @@ from exchange.services.algos.execution.parent import Child, Parent
 from exchange.services.algos.execution.router import LIT, View
 from exchange.services.algos.venues.broker import Broker, persist
 from exchange.services.algos.venues.markets import Markets
-from exchange.services.runtime import Context, Principal
+from exchange.services.runtime import Context, Principal, Shard
+from exchange.services.runtime.venue_directory import local_id
 
 PARENTS = "algos.parents"
 FINISHED_KEPT = 2000
@@ -73,9 +74,8 @@ class Desk:
         self.jobs: dict[str, Job] = {}
         self._finished: deque[str] = deque()
         self._marking_until: dict[int, float] = {}
-        self._watcher: asyncio.Task[None] | None = None
         self._turns = asyncio.Semaphore(STEPS_AT_ONCE)
-        self._caught_up = asyncio.Event()
+        self._caught_up: dict[Shard, asyncio.Event] = {}
         found = [
             Job(msgspec.json.decode(row.value, type=Ticket), row.version)
             for _, row in ctx.records.items(PARENTS)
@@ -92,8 +92,15 @@ class Desk:
         if parent.is_done:
             self._finished.append(parent.id)
             return
-        self._watcher = self._watcher or self._ctx.spawn(self._watch(job.ticket.seq))
+        if (shard := self._shard(job.ticket)) not in self._caught_up:
+            self._caught_up[shard] = asyncio.Event()
+            self._ctx.spawn(self._watch(shard, job.ticket.seq))
         self._ctx.spawn(self._run(job))
+
+    def _shard(self, ticket: Ticket) -> Shard:
+        """Where a parent arrived. Its `seq` is of that shard."""
+        number = local_id(ticket.instrument_id)[0]
+        return next(shard for shard in self._ctx.shards if shard.number == number)
 
     def instrument(self, ticket: Ticket) -> Instrument:
         """A ticket's instrument as it is now."""
@@ -122,13 +129,17 @@ class Desk:
     async def _run(self, job: Job) -> None:
         ticket, parent = job.ticket, job.ticket.parent
         feed, seen = self.markets.feeds[ticket.instrument_id], None
+        shard = self._shard(ticket)
+        await shard.loaded()
         for child in parent.children.values():
             self._ctx.spawn(self._work(job, child, is_new=False))
         if job.version:  # recovered: a split or kill switch during the outage comes first
-            await self._caught_up.wait()
+            await self._caught_up[shard].wait()
         while not parent.is_done:
             job.wake.clear()
             children = []
+            if self._ctx.shard_of(self.instrument(ticket).symbol) is not shard:
+                _cancel(job, ticket.seq + 1, "the symbol has moved to another shard")
             async with self._turns:
                 if time.time_ns() >= parent.next_ns:
                     view = await self._view(job)
@@ -218,37 +229,40 @@ class Desk:
                 )
         del self._marking_until[key]
 
-    async def _watch(self, after: int) -> None:
+    async def _watch(self, shard: Shard, after: int) -> None:
         """Cancel parents at a kill switch or a split, including those during an outage."""
         kinds = kinds_of(e.KillSwitchChanged, InstrumentSplit)
-        present = (await persist(self._ctx, "events", self._ctx.client.status)).last_seq
+        present = (await persist(self._ctx, "events", shard.client.status)).last_seq
         while True:
             try:
-                async for page in self._ctx.events(after, kinds=kinds, linger_ms=100):
+                async for page in shard.events(after, kinds=kinds, linger_ms=100):
                     for batch in page.batches:
                         for record in batch.events:
-                            self._on_event(batch.head.last_seq, record.event)
+                            self._on_event(shard, batch.head.last_seq, record.event)
                     if page.position.seq >= present:
-                        self._caught_up.set()
+                        self._caught_up[shard].set()
             except SeqNotAvailableError:
-                after = (await self._ctx.snapshot())[1].seq
-                for job in self.jobs.values():
+                after = (await shard.snapshot())[1].seq
+                for job in self._jobs_of(shard):
                     _cancel(job, after, "the events since its arrival are no longer kept")
 
-    def _on_event(self, seq: int, event: object) -> None:
+    def _jobs_of(self, shard: Shard) -> list[Job]:
+        return [job for job in self.jobs.values() if self._shard(job.ticket) is shard]
+
+    def _on_event(self, shard: Shard, seq: int, event: object) -> None:
         if isinstance(event, InstrumentSplit):
-            for job in self.jobs.values():
-                if job.ticket.instrument_id == event.instrument_id:
+            for job in self._jobs_of(shard):
+                if local_id(job.ticket.instrument_id)[1] == event.instrument_id:
                     _cancel(job, seq, "the instrument was split")
         elif isinstance(event, e.KillSwitchChanged) and event.engaged:
             directory = self._ctx.directory
-            for job in self.jobs.values():
+            for job in self._jobs_of(shard):
                 member = directory.member_by_name(job.ticket.owner.member)
                 member_id = member.member_id if member else 0
                 account = directory.account_by_name(member_id, job.ticket.account)
                 targets: dict[int, int] = {
                     KillScope.MARKET: event.target_id,
-                    KillScope.INSTRUMENT: job.ticket.instrument_id,
+                    KillScope.INSTRUMENT: local_id(job.ticket.instrument_id)[1],
                     KillScope.MEMBER: member_id,
                     KillScope.ACCOUNT: account.account_id if account else 0,
                 }

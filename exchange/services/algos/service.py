@@ -32,6 +32,7 @@ SERVICE = Service(
     Config,
     summary="Execution algorithms, smart routing and market making",
     default=True,
+    spans=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
 )

@@ -52,7 +52,7 @@ class AlgoServicer:
         key = _digest(who.member, who.account, request.request_id)
         digest = _digest(instrument.instrument_id, account, given)
         volumes = await self._volumes(instrument, request.strategy)
-        seq = (await self._ctx.client.status()).last_seq
+        seq = (await self._ctx.shard_of(instrument.symbol).client.status()).last_seq
         ticket = await desk.archive.get("parents", key, Ticket)
         if key in desk.jobs:
             ticket = desk.jobs[key].ticket

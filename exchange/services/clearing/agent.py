@@ -27,6 +27,7 @@ from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.sender import Sender
+from exchange.services.runtime import Shard
 
 ROUND_MAX = 200
 HOLDS_AT_ONCE = 32
@@ -39,20 +40,22 @@ _ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED"})
 
 class _Work(NamedTuple):
     effects: list[tuple[str, Effect]]
-    holds: list[tuple[int, str, int]]
+    holds: list[tuple[int, int, str, int]]
     alarms: dict[str, str]
     date: str
     due_ns: int
 
 
-def stale_holds(books: Books) -> list[tuple[int, str, int]]:
-    """Account, asset and new amount of each withdrawal hold that must change."""
+def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
+    """Shard, account, asset and new amount of each withdrawal hold that must change."""
     pending = books.pending if books.rules.hold_unsettled else {}
     found = []
-    for key in {*books.holds, *(key for key in pending if not key[1].startswith("#"))}:
-        current, manual = books.holds.get(key, (0, 0))
-        if (wanted := max(pending.get(key, 0), manual)) != current:
-            found.append((*key, wanted))
+    for shard in books.shards.values() or [0]:
+        holds = books.holds_on(shard)
+        for key in {*holds, *(key for key in pending if not key[1].startswith("#"))}:
+            current, manual = holds.get(key, (0, 0))
+            if (wanted := max(pending.get(key, 0), manual)) != current:
+                found.append((shard, *key, wanted))
     return found
 
 
@@ -87,12 +90,14 @@ class Agent:
             work = await keeper.look(_work)
         for name, problem in work.alarms.items():
             self._ctx.alarm(name, problem)
-        for start in range(0, len(work.holds), HOLDS_AT_ONCE):
-            await asyncio.gather(
-                *(self._hold(*h) for h in work.holds[start : start + HOLDS_AT_ONCE])
-            )
+        up = {shard.number: shard for shard in self._ctx.shards if not shard.is_down}
+        holds = [(up[hold[0]], *hold[1:]) for hold in work.holds if hold[0] in up]
+        for start in range(0, len(holds), HOLDS_AT_ONCE):
+            await asyncio.gather(*(self._hold(*h) for h in holds[start : start + HOLDS_AT_ONCE]))
         for key, effect in work.effects:
             await self._send(key, effect)
+        if len(up) < len(self._ctx.shards):  # a comparison needs them all
+            return RETRY_S
         if self._verified_date and self._verified_date != work.date:
             await keeper.verify()
         self._verified_date = work.date
@@ -104,8 +109,8 @@ class Agent:
                 self._next_tick = time.time() + TICK_S
         return pause_s
 
-    async def _hold(self, account: int, asset: str, amount: int) -> None:
-        await self._ctx.client.set_withdrawal_hold(
+    async def _hold(self, shard: Shard, account: int, asset: str, amount: int) -> None:
+        await shard.client.set_withdrawal_hold(
             asset=asset,
             amount=text(amount),
             request_id=HOLD_PREFIX + new_id()[-24:],

@@ -7,12 +7,15 @@ import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from typing import Any, TypeVar
 
 import sqlalchemy as sa
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.client import SeqNotAvailableError
+from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault
 from exchange.model.batch import EventBatch
 from exchange.model.record_store import VALUE_BYTES_MAX
@@ -21,7 +24,8 @@ from exchange.services.clearing.books import engine_balances
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold
-from exchange.services.runtime import Context, Position
+from exchange.services.runtime import Context, Position, Shard
+from exchange.services.runtime.merged_events import merged_events
 from exchange.services.runtime.store import Store
 
 T = TypeVar("T")
@@ -33,17 +37,17 @@ IDLE_SAVE_S = 30
 
 
 class Bookkeeper:
-    """Owns the books. `changed` is set after each update."""
+    """Owns the books. `changed` is set after each update. Positions are by shard number."""
 
     def __init__(self, ctx: Context[Any], store: Store, books: Books) -> None:
         self.ctx, self.store, self.market = ctx, store, books.market
-        self.position = self._received = store.position
+        self.positions = self._received = dict(store.positions)
         self.changed = asyncio.Event()
         self._books: Books | None = books
         self._progress = asyncio.Condition()
         self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
-        self._limit: Position | None = None
-        self._backlog: list[EventBatch] = []
+        self._limits: dict[int, Position] = {}
+        self._backlog: list[tuple[int, EventBatch]] = []
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
 
@@ -52,9 +56,11 @@ class Bookkeeper:
         cls, ctx: Context[Any], store: Store, channels: Mapping[str, Sequence[str]]
     ) -> Bookkeeper:
         """Load the books and follow the log."""
-        self = cls(ctx, store, await store.write(lambda db: Books(db, channels)))
-        if not store.position.seq:
-            await self._open()
+        shards = {shard.name: shard.number for shard in ctx.shards if shard.name}
+        self = cls(ctx, store, await store.write(lambda db: Books(db, channels, shards)))
+        for shard in ctx.shards:
+            if not store.positions[shard.number].seq:
+                await shard.if_up(self._open(shard))
         ctx.spawn(self._receive())
         ctx.spawn(self._follow())
         return self
@@ -64,12 +70,16 @@ class Bookkeeper:
         return await self.store.write(lambda db: work(self._attached(db)))
 
     async def sync(self) -> None:
-        """Wait until the books show everything that the primary has acknowledged."""
-        await self.reach((await self.ctx.client.status()).last_seq)
+        """Wait until the books show all that the primaries have acknowledged, where they are up."""
 
-    async def reach(self, seq: int) -> None:
-        """Wait until an event has been applied."""
-        await self._until(lambda: self.position.seq >= seq)
+        async def reach(shard: Shard) -> None:
+            await self._reach(shard.number, (await shard.client.status()).last_seq)
+
+        await asyncio.gather(*(shard.if_up(reach(shard)) for shard in self.ctx.shards))
+
+    async def moved_on(self, positions: Mapping[int, Position]) -> None:
+        """Wait until the books are beyond some earlier `positions`."""
+        await self._until(lambda: self.positions != positions)
 
     async def submit(self, request: Any) -> str:
         """Check a request, log it and wait for its outcome. Raises ClientFault."""
@@ -96,35 +106,50 @@ class Bookkeeper:
         return str(outcome.message)
 
     async def verify(self) -> pb.VerifyClearingResponse:
-        """Stop at the event of an engine snapshot and compare with it."""
+        """Stop at the events of the engines' snapshots and compare with them."""
         await self.sync()
         async with self._verifying, self._paused():
-            engine, target = await self.ctx.snapshot()
-            while target.seq < self.position.seq:  # taken from a follower that lags
-                await asyncio.sleep(LINGER_MS / 1000)
-                engine, target = await self.ctx.snapshot()
-            self._limit = target
+            engines, targets = {}, {}
+            for shard in self.ctx.shards:
+                found = await shard.if_up(self._snapshot(shard))
+                if found is None:
+                    raise shard.outage()
+                engines[shard.number], targets[shard.number] = found
+            self._limits = targets
             await self._notify()
-            await self.reach(target.seq)
-            result = await self.look(partial(engine_balances.compare, engine=engine))
+            for shard in self.ctx.shards:
+                if not await shard.if_up(self._reach(shard.number, targets[shard.number].seq)):
+                    raise shard.outage()
+            result = await self.look(partial(engine_balances.compare, engines=engines))
         problem = f"{len(result.breaks)} balances differ from the engine: exctl clearing reconcile"
         self.ctx.alarm("reconciliation", problem if result.breaks else "")
         return result
 
+    async def _reach(self, shard: int, seq: int) -> bool:
+        await self._until(lambda: self.positions[shard].seq >= seq)
+        return True
+
+    async def _snapshot(self, shard: Shard) -> tuple[Engine, Position]:
+        engine, target = await shard.snapshot()
+        while target.seq < self.positions[shard.number].seq:  # taken from a follower that lags
+            await asyncio.sleep(LINGER_MS / 1000)
+            engine, target = await shard.snapshot()
+        return engine, target
+
     @asynccontextmanager
     async def _paused(self) -> AsyncIterator[None]:
         async with self._applying:
-            self._limit = self.position
+            self._limits = self.positions
         try:
             yield
         finally:
-            self._limit = None
+            self._limits = {}
             await self._notify()
 
-    async def _open(self) -> None:
+    async def _open(self, shard: Shard) -> None:
         """Start from a snapshot if the first events are gone and no clearing history is lost."""
         try:
-            async with aclosing(self.ctx.events(0, kinds=KINDS)) as pages:
+            async with aclosing(shard.events(0, kinds=KINDS)) as pages:
                 await anext(pages)
         except SeqNotAvailableError as error:
             if list(self.ctx.records.items(requests.NAMESPACE)):
@@ -133,46 +158,66 @@ class Bookkeeper:
                     "restore the database or start the history service"
                 ) from error
             self.ctx.log.warning("the log is pruned: current balances are taken as settled")
-            engine, position = await self.ctx.snapshot()
-            await self._write(partial(engine_balances.open_from, engine=engine), position)
-            self.position = self._received = position
+            engine, position = await shard.snapshot()
+            opened = {shard.number: position}
+            await self._write(
+                partial(engine_balances.open_from, engine=engine, shard=shard.number), opened
+            )
+            self.positions = self._received = self.positions | opened
 
     async def _receive(self) -> None:
-        async for page in self.ctx.events(self.position, kinds=KINDS, linger_ms=LINGER_MS):
+        async for page in merged_events(self.ctx.shards, self.positions, KINDS, LINGER_MS):
             self._backlog += page.batches
-            self._backlog_bytes += sum(len(batch.raw) for batch in page.batches)
-            self._received = page.position
+            self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
+            self._received = page.positions
             await self._notify()
-            await self._until(lambda: self._backlog_bytes < BACKLOG_BYTES)
+            await self._until(lambda: self._backlog_bytes < BACKLOG_BYTES or self._is_short())
 
     async def _follow(self) -> None:
         while True:
-            await self._until(lambda: self._goal().seq > self.position.seq)
+            await self._until(
+                lambda: any(to.seq > self.positions[n].seq for n, to in self._goal().items())
+            )
             async with self._applying:
                 await self._apply(self._goal())
 
-    def _goal(self) -> Position:
-        limit = self._limit
-        return limit if limit is not None and limit.seq < self._received.seq else self._received
+    def _goal(self) -> dict[int, Position]:
+        return {
+            shard: limit if (limit := self._limits.get(shard, to)).seq < to.seq else to
+            for shard, to in self._received.items()
+        }
 
-    async def _apply(self, position: Position) -> None:
-        batches = [batch for batch in self._backlog if batch.head.last_seq <= position.seq]
-        del self._backlog[: len(batches)]
-        self._backlog_bytes -= sum(len(batch.raw) for batch in batches)
-        await self._notify()
-        if batches or time.monotonic() - self._saved_at > IDLE_SAVE_S:
-            await self._write(partial(fold, batches=batches), position)
-        self.position = position
+    def _is_short(self) -> bool:
+        """Whether a comparison waits for one shard while the backlog holds another's events."""
+        limits = self._limits.items() if self.ctx.is_sharded else ()
+        return any(self._received[shard].seq < limit.seq for shard, limit in limits)
+
+    async def _apply(self, goal: dict[int, Position]) -> None:
+        backlog, self._backlog = self._backlog, []
+        due: list[tuple[int, EventBatch]] = []
+        for shard, batch in backlog:
+            is_due = batch.head.last_seq <= goal[shard].seq
+            (due if is_due else self._backlog).append((shard, batch))
+        self._backlog_bytes -= sum(len(batch.raw) for _, batch in due)
         await self._notify()
 
-    async def _write(self, change: Callable[[Books], None], position: Position) -> None:
+        def change(books: Books) -> None:
+            for shard, run in groupby(due, itemgetter(0)):
+                fold(books, map(itemgetter(1), run), shard)
+
+        if due or time.monotonic() - self._saved_at > IDLE_SAVE_S:
+            await self._write(change, goal)
+        self.positions = goal
+        await self._notify()
+
+    async def _write(self, change: Callable[[Books], None], positions: dict[int, Position]) -> None:
         def run(db: sa.Connection) -> None:
             books, self._books = self._attached(db), None  # nobody may see a half-made change
             change(books)
             books.save()
             self._books = books
 
-        await self.store.write(run, position=position)
+        await self.store.write(run, position=positions)
         self._saved_at = time.monotonic()
         self.changed.set()
 

@@ -20,6 +20,7 @@ from exchange.model.event_scan import kinds_of
 from exchange.model.instrument import Instrument
 from exchange.model.record_store import RecordChanged
 from exchange.model.risk import MarginCallStatus
+from exchange.model.shard_transfer import SHARD_OPERATOR
 from exchange.model.transfer import WithdrawalHoldChanged
 from exchange.services.clearing import requests, timetable
 from exchange.services.clearing.accounts.lots import note_fraction
@@ -27,6 +28,7 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets import corporate_actions
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import House, Leg
+from exchange.services.clearing.books.shard_events import book_id, translated
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import time_text
 from exchange.services.clearing.risk import default
@@ -56,8 +58,8 @@ _OTHERS_MASK = kinds_of(*_OTHERS).mask
 _units = attrgetter("asset_class", "currency", "qty_decimals", "base_asset")
 
 
-def fold(books: Books, batches: Iterable[EventBatch]) -> None:
-    """Apply batches in order. Runs that hold only trades are read as columns."""
+def fold(books: Books, batches: Iterable[EventBatch], shard: int = 0) -> None:
+    """Apply one shard's batches in order. Runs that hold only trades are read as columns."""
     run: list[EventBatch] = []
     due_ns = timetable.next_due_ns(books)
     for batch in batches:
@@ -66,13 +68,13 @@ def fold(books: Books, batches: Iterable[EventBatch]) -> None:
         if batch.head.ts_ns < due_ns and not batch.kinds & _OTHERS_MASK:
             run.append(batch)
             continue
-        _clear(books, run)
+        _clear(books, run, shard)
         timetable.advance(books, batch.head.ts_ns)
         fees = _fees([batch])
         for _, records in groupby(batch.of_kinds(KINDS), attrgetter("command_no")):
-            _Command(books, fees).apply(record.event for record in records)
+            _Command(books, fees, shard).apply(record.event for record in records)
         due_ns = timetable.next_due_ns(books)
-    _clear(books, run)
+    _clear(books, run, shard)
 
 
 def _fees(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
@@ -80,24 +82,28 @@ def _fees(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
     return {trade_id: (buy, sell) for trade_id, buy, sell in found}
 
 
-def _clear(books: Books, run: list[EventBatch]) -> None:
+def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
     if run:
-        trades.clear(books, rows(run, ev.Trade, *trades.COLUMNS), _fees(run))
+        found = rows(run, ev.Trade, *trades.COLUMNS)
+        if books.shards:
+            found = ((*row[:2], book_id(books, shard, row[2]), *row[3:]) for row in found)
+        trades.clear(books, found, _fees(run))
         run.clear()
 
 
 class _Command:
     """The events of one command, whose first ones say what the later ones mean."""
 
-    def __init__(self, books: Books, fees: dict[int, tuple[int, int]]) -> None:
-        self._books, self._fees = books, fees
+    def __init__(self, books: Books, fees: dict[int, tuple[int, int]], shard: int) -> None:
+        self._books, self._fees, self._shard = books, fees, shard
         self._request_id = self._split_unit = ""
         self._is_booked = self._is_ours = False
         self._roundings: list[Leg] = []
 
     def apply(self, events: Iterable[ev.Event]) -> None:
         for event in events:
-            self._apply(event)
+            if own := translated(self._books, self._shard, event) if self._books.shards else event:
+                self._apply(own)
         if self._roundings:
             self._book_roundings()
         if self._is_ours:
@@ -116,6 +122,10 @@ class _Command:
                 if effect := books.effects.get(key):
                     self._is_ours, self._is_booked = True, bool(effect.legs)
                     books.effects.drop(key)
+            case risk.CashAdjusted() if event.operator == SHARD_OPERATOR:
+                books.in_transit.add((event.account_id, event.currency), -event.amount)
+            case risk.PositionAdjusted() if event.operator == SHARD_OPERATOR:
+                books.in_transit.add((event.account_id, f"#{event.instrument_id}"), -event.qty)
             case risk.CashAdjusted() if not self._is_booked:
                 self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
             case risk.PositionAdjusted() if not self._is_booked:
@@ -161,8 +171,8 @@ class _Command:
             case WithdrawalHoldChanged(hold=hold):
                 balance, manual = (hold.account_id, hold.currency), hold.amount
                 if self._request_id.startswith(HOLD_PREFIX):
-                    manual = books.holds.get(balance, (0, 0))[1]
-                books.holds.put(balance, (hold.amount, manual))
+                    manual = books.holds_on(self._shard).get(balance, (0, 0))[1]
+                books.holds_on(self._shard).put(balance, (hold.amount, manual))
             case RecordChanged(deleted=0, record=record) if record.namespace == requests.NAMESPACE:
                 self._is_ours = True
                 requests.apply(books, record.key, record.value)

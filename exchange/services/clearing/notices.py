@@ -63,10 +63,10 @@ class Couriers:
     async def _deliver(self, keeper: Bookkeeper, channel: str, alarm: str) -> None:
         own, backoff_s = NOTICES.c.channel == channel, 1
         while True:
-            seq = keeper.position.seq
+            positions = keeper.positions
             rows = await keeper.store.rows(NOTICES.select().where(own).order_by("id").limit(BATCH))
             if not rows:
-                await keeper.reach(seq + 1)
+                await keeper.moved_on(positions)
                 continue
             try:
                 if self._webhooks and channel in self._secrets:

@@ -34,7 +34,9 @@ class Sender:
             outside[leg.unit, leg.price] -= leg.amount
         rest = [Leg(0, unit, amount, price) for (unit, price), amount in outside.items() if amount]
         legs = map(self._leg, self._legs + rest)
-        await self._client.transfer(legs, self._reason, allow_overdraft=True, request_id=self._id)
+        security = next(filter(None, (self._market.security(leg.unit) for leg in self._legs)), None)
+        shard = self._ctx.shard_of(security.symbol) if security else self._ctx.home
+        await shard.client.transfer(legs, self._reason, allow_overdraft=True, request_id=self._id)
 
     async def cancel_orders(self, instrument: int) -> None:
         """Cancel an instrument's open orders."""
@@ -81,15 +83,19 @@ class Sender:
 
     async def adjust_history(self, instrument: int, factor: tuple[int, int]) -> None:
         """Adjust earlier prices and index divisors."""
-        record = adjustment_record(self._id, instrument, price=Fraction(*factor))
-        await self._client.put_record(*record, expected_version=0, request_id=self._id)
+        shard = self._ctx.shard_of(symbol := self._symbol(instrument))
+        listed = shard.directory.instrument_by_symbol(symbol) if shard.name else None
+        own_id = listed.instrument_id if listed else instrument
+        record = adjustment_record(self._id, own_id, price=Fraction(*factor))
+        await shard.client.put_record(*record, expected_version=0, request_id=self._id)
 
     async def merge_indices(self, instrument: int, acquirer: int, ratio: tuple[int, int]) -> None:
         """Replace a merger's target with its acquirer in every index, at an unchanged value."""
         await self._ctx.sync()
-        if not list(self._ctx.records.items(indices.NAMESPACE)):
+        shard = self._ctx.shard_of(self._symbol(instrument))
+        if not list(shard.directory.records.items(indices.NAMESPACE)):
             return
-        for index in await self._client.indices():
+        for index in await shard.client.indices():
             shares = {one.symbol: Decimal(one.shares or 1) for one in index.constituents}
             gone = shares.pop(self._symbol(instrument), None)
             if gone and acquirer:
@@ -97,7 +103,7 @@ class Sender:
                 shares[symbol] = round(shares.get(symbol, 0) + gone * ratio[0] / ratio[1], 6)
             if gone and shares:
                 members = list(shares) if index.weighting == "price" else shares
-                await self._client.define_index(
+                await shard.client.define_index(
                     index.name, members, drives_breaker=index.drives_breaker
                 )
 

@@ -30,6 +30,7 @@ SERVICE = Service(
     Config,
     summary="settlement, corporate actions and statements",
     default=True,
+    spans=True,
     extra="clearing",
     needs=("sqlalchemy", "alembic", "aiohttp", "lxml", "reportlab", "exchange_calendars"),
 )

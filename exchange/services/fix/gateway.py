@@ -19,7 +19,7 @@ from exchange.services.fix.protocol.connection import Connection
 from exchange.services.fix.protocol.session import Session
 from exchange.services.fix.schedule import Schedule
 from exchange.services.fix.store import SessionStore, StoredJournal
-from exchange.services.runtime import Context, Permission, Principal, require
+from exchange.services.runtime import Context, Permission, Principal, Shard, require
 
 PRUNE_EVERY_S = 3600
 NS_PER_DAY = 86_400 * 10**9
@@ -44,7 +44,7 @@ class Gateway:
             if not principal.member:
                 raise LogonRefusedError("FIX sessions belong to members; use a member's API key")
             require(principal, Permission.MEMBER_READ)
-            event_seq = await newest_seq(ctx.client_for(principal))
+            event_seqs = {shard.number: await _present(shard, principal) for shard in ctx.shards}
         except (ClientFault, Overloaded, ClientError) as error:
             raise LogonRefusedError(str(error)) from error
         settings = ctx.config.sessions.get(logon[49], SessionConfig(principal.member))
@@ -55,7 +55,7 @@ class Gateway:
                 raise LogonRefusedError(f"the session is closed; its schedule is {schedule}")
         return Login(
             principal,
-            event_seq,
+            event_seqs,
             window,
             drop_copy=settings.drop_copy or logon.get(9406) == "Y",
             cancel_on_disconnect=settings.cancel_on_disconnect or logon.get(8013) == "Y",
@@ -68,13 +68,16 @@ class Gateway:
             self._ctx.audit("refusal", user.principal, action="FIX Logon", detail=problem)
             raise LogonRefusedError(problem)
         if row is None:
-            self.store.create(name, user.principal.member, logon[8], user.event_seq)
+            self.store.create(name, user.principal.member, logon[8], user.event_seqs[0])
         elif row.begin_string != logon[8] and row.next_out > 1 and logon.get(141) != "Y":
             raise LogonRefusedError(
                 f"{name} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
             )
         journal = self.store.open(name)
         journal.begin_string = logon[8]
+        for shard, seq in user.event_seqs.items():
+            if shard and seq and not journal.position(shard):
+                journal.advance(shard, seq)
         if user.window and journal.reset_s < user.window[0]:
             journal.reset()
         self._logons.inc()
@@ -123,3 +126,11 @@ class Gateway:
         if len(self.acceptor.connections) >= config.connections_max:
             return f"the gateway is at its limit of {config.connections_max} sessions"
         return ""
+
+
+async def _present(shard: Shard, principal: Principal) -> int:
+    if shard.number:  # which may not have the credentials yet
+        status = await shard.if_up(shard.client.status())
+        return status.last_seq if status else shard.heard_seq
+    seq = await shard.if_up(newest_seq(shard.client_for(principal)))
+    return shard.heard_seq if seq is None else seq

@@ -31,6 +31,7 @@ SERVICE = Service(
     Config,
     summary="FIX 4.4 and 5.0 SP2 gateway",
     default=True,
+    spans=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
 )

@@ -181,7 +181,7 @@ class StoredJournal:
     """The journal of one session.
 
     Attributes:
-        event_seq: reports up to this event have been given sequence numbers.
+        event_seq: the `position` of the home shard.
         unanswered: the frames of order requests that await an answer, with their arrival times.
         reset_s: when the sequences last started at 1.
     """
@@ -200,6 +200,18 @@ class StoredJournal:
         self._stored = (self.next_in, self.next_out)
         self._entries: list[tuple[int | str, str]] = []
         self._changes: dict[tuple[str, int], Any] = {}
+        self._positions = self.notes("positions")
+
+    def position(self, shard: int) -> int:
+        """Reports up to this event of a shard have been given sequence numbers; 0 = unknown."""
+        return int(self._positions.get(shard, 0)) if shard else self.event_seq
+
+    def advance(self, shard: int, seq: int) -> None:
+        """Set a shard's `position`."""
+        if not shard:
+            self.event_seq = seq
+        elif seq != self.position(shard):
+            self._positions.put(shard, seq)
 
     def notes(self, topic: str) -> Notes:
         """Load the notes of a topic."""

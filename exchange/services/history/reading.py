@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from exchange.client import ClientError
 from exchange.errors import ClientFault, OperatorFault
 from exchange.services.history.files import ServedFiles, history_api, seq_of
-from exchange.services.runtime import Context
+from exchange.services.runtime import Context, Shard
 
 if TYPE_CHECKING:
     from exchange.services.history.archive import Archive
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-async def with_archive(ctx: Context[Any], until_ns: int, work: Callable[[Archive], T]) -> T:
+async def with_archive(ctx: Context[Any] | Shard, until_ns: int, work: Callable[[Archive], T]) -> T:
     """Run `work` on a thread, with a history that is complete up to a time or to now.
 
     Raises ClientFault if the history is unreachable, behind or incomplete.

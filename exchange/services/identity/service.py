@@ -35,6 +35,7 @@ SERVICE = Service(
     Config,
     summary="Sign-in, KYC reviews and AML alerts",
     default=True,
+    spans=True,
     extra="identity",
     needs=("aiohttp", "alembic", "anyascii", "jwt", "rapidfuzz", "segno", "sqlalchemy"),
 )

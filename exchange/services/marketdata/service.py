@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from contextlib import closing
+from functools import partial
 from typing import Annotated
 
 import msgspec
@@ -14,6 +15,7 @@ from exchange.services.marketdata.candles import DAY
 from exchange.services.marketdata.live import LiveServicer
 from exchange.services.marketdata.local_cache import LocalCache
 from exchange.services.marketdata.node_api import node_api
+from exchange.services.marketdata.own_symbols import own_symbols_only
 from exchange.services.marketdata.products import Products, ProductState
 from exchange.services.marketdata.quality import QualityConfig, measure
 from exchange.services.marketdata.servicer import DESCRIPTOR
@@ -68,7 +70,8 @@ async def _starting_state(ctx: Context[Config], cache: LocalCache) -> ProductSta
 
 async def _serve(ctx: Context[Config], market: Products, servicer: LiveServicer) -> None:
     await servicer.catch_up()
-    await ctx.serve_grpc((DESCRIPTOR, servicer), *node_api(market, ctx.cluster_id, servicer.age_ns))
+    apis = (DESCRIPTOR, servicer), *node_api(market, ctx.cluster_id, servicer.age_ns)
+    await ctx.serve_grpc(*apis, policies=[partial(own_symbols_only, ctx.directory.shards)])
     ctx.spawn(servicer.publish_indices())
     ctx.spawn(_watch_quality(ctx, market))
     ctx.ready()

@@ -7,5 +7,16 @@ from exchange.gateway.access.permissions import Permission, allows, require
 from exchange.gateway.access.principal import Principal
 from exchange.services.runtime.context import Context
 from exchange.services.runtime.definition import Service
+from exchange.services.runtime.shard import Shard
 
-__all__ = ["Context", "Page", "Permission", "Position", "Principal", "Service", "allows", "require"]
+__all__ = [
+    "Context",
+    "Page",
+    "Permission",
+    "Position",
+    "Principal",
+    "Service",
+    "Shard",
+    "allows",
+    "require",
+]

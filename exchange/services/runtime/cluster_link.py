@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, suppress
 from pathlib import Path
@@ -16,6 +17,7 @@ from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub, RuntimeSe
 from exchange.client import AsyncClient, ClientError, Tls
 from exchange.client.errors import error_of, read_fault
 from exchange.client.events import EventCursor, Page
+from exchange.client.shard_directory import ShardDirectory
 from exchange.client.streams import CallEndedError, read_message
 from exchange.errors import OperatorFault
 from exchange.files.text import read_text
@@ -30,6 +32,8 @@ HEARTBEAT_S = 1.0
 HEARTBEAT_TIMEOUT_S = 3.0
 ARBITER_S = 30.0
 RETRY_S = 0.1
+DOWN_S = 3.0
+"""A shard without a primary for longer than a failover takes counts as down."""
 REFUSED = frozenset({"UNAUTHENTICATED", "PERMISSION_DENIED"})
 FINAL = frozenset({"OUT_OF_RANGE", "FAILED_PRECONDITION", "INVALID_ARGUMENT"})
 
@@ -94,16 +98,19 @@ class ClusterLink:
 
     Attributes:
         client: follows the primary.
+        shard_directory: shared by its clients, so that a new one can route while home is down.
         latest: the last answer of the primary, or of another node while there is none.
     """
 
     def __init__(self, settings: Settings, instance: str) -> None:
         self.instance = instance
+        self.shard_directory = ShardDirectory()
         self.latest = pb.HeartbeatResponse()
         self.on_tokens: Callable[[pb.HeartbeatResponse], None] = lambda _: None
         self.statuses: Callable[[], list[pb.ServiceStatus]] = list
         access = settings.cluster
         self._endpoints = settings.endpoints
+        self._leaderless_at: float | None = time.monotonic()
         self._token = read_text(Path(access.token_file)).strip() if access.token_file else None
         files = {key: getattr(access, key) for key in ("ca_file", "key_file", "certificate_file")}
         pems = [read_pem(f"cluster.{key}", path) if path else None for key, path in files.items()]
@@ -116,21 +123,30 @@ class ClusterLink:
             raise OperatorFault(str(error)) from error
         self.nodes = [NodeLink(self.connect([endpoint])) for endpoint in self.client.endpoints]
 
-    def connect(self, endpoints: Sequence[str] = (), *, followers: bool = False) -> AsyncClient:
+    def connect(
+        self, endpoints: Sequence[str] = (), *, followers: bool = False, routed: bool = False
+    ) -> AsyncClient:
         """A new connection with the process's credentials."""
-        return AsyncClient(
+        client = AsyncClient(
             endpoints or self._endpoints,
             operator=self._operator,
             token=self._token,
             tls=self._tls,
             followers=followers,
-            routed=False,
+            routed=routed,
         )
+        client.shard_directory = self.shard_directory
+        return client
 
     @property
     def connected(self) -> bool:
         """Whether any data node answers."""
         return any(node.role for node in self.nodes)
+
+    @property
+    def is_down(self) -> bool:
+        """Whether there has been no primary for DOWN_S."""
+        return self._leaderless_at is not None and time.monotonic() > self._leaderless_at + DOWN_S
 
     def ranked(self, preferred: str) -> list[NodeLink]:
         """The nodes that answer: those of a role first, a DR site last."""
@@ -189,6 +205,8 @@ class ClusterLink:
             instance=self.instance, services=self.statuses(), tokens_version=known.tokens_version
         )
         answer = await node.heartbeat(request)
+        has_primary = any(each.role == PRIMARY for each in self.nodes)
+        self._leaderless_at = None if has_primary else self._leaderless_at or time.monotonic()
         if answer is not None and known is self.latest and node is self.ranked(PRIMARY)[0]:
             self.latest = answer
             if (answer.auth_mode, answer.tokens_version) != (known.auth_mode, known.tokens_version):

@@ -7,41 +7,38 @@ import logging
 import socket
 import ssl
 from collections.abc import AsyncGenerator, Coroutine, Mapping, Sequence
-from contextlib import AsyncExitStack, aclosing
-from functools import lru_cache, partial
+from contextlib import AsyncExitStack
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from prometheus_client import CollectorRegistry
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.client import AsyncClient, SeqNotAvailableError
-from exchange.client.events import EventCursor, Page, Position
+from exchange.client.events import Position
 from exchange.config.address import join_address
 from exchange.engine.port import Engine
-from exchange.feeds.directory import DIRECTORY_KINDS
 from exchange.gateway.access.access_log import AccessLog, Origin
-from exchange.gateway.access.key_auth import Delegation
 from exchange.gateway.access.principal import NOBODY, Principal
 from exchange.gateway.access.tls_context import server_context
-from exchange.model.event_scan import Kinds
-from exchange.services.history.backfill import stored_pages
+from exchange.gateway.policies import Policy
 from exchange.services.runtime import listeners
 from exchange.services.runtime.access_events import read_access_events
 from exchange.services.runtime.authentication import Authentication, Verifier
 from exchange.services.runtime.checkpoint import read_checkpoint, write_checkpoint
-from exchange.services.runtime.cluster_link import STANDBY, ClusterLink
-from exchange.services.runtime.consumer import Consumer
+from exchange.services.runtime.cluster_link import ClusterLink
 from exchange.services.runtime.lease import Lease
-from exchange.services.runtime.reference_data import ReferenceData, take_snapshot
+from exchange.services.runtime.reference_data import ReferenceData
 from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.shard import Clients, Shard
+from exchange.services.runtime.shard_logs import ShardLogs
+from exchange.services.runtime.venue_directory import VenueDirectory
 
 if TYPE_CHECKING:
     from exchange.services.runtime.store import Migration, Store
 
 C = TypeVar("C")
 T = TypeVar("T")
-CLIENTS_CACHED = 4096
 
 
 class Shared(NamedTuple):
@@ -51,32 +48,38 @@ class Shared(NamedTuple):
     link: ClusterLink
     reference: ReferenceData
     verifier: Verifier
+    logs: ShardLogs
 
 
-class Context(Generic[C]):
+class Context(Clients, Generic[C]):
     """The argument of a service's `run`. Event loop thread only.
 
     Attributes:
         config: the service's table of the configuration.
         data_dir: its own directory.
-        client: calls the primary with the service's own rights.
-        reader: the same, spread over all data nodes.
+        shards: the logs that it covers, `home` first. Only a spanning service has several, and
+            then its clients route to all of them.
+        events, stored: those of `home`, the process's own cluster.
         directory, records: live, and never older than a batch from `events`.
         metrics: the Prometheus registry for its own metrics.
         cleanup: unwound when this run ends.
     """
 
     def __init__(self, name: str, shared: Shared, access_log: AccessLog) -> None:
+        spans = shared.plan.services[name].spans
+        logs = shared.logs.all() if spans else [shared.logs.own]
+        super().__init__(name, shared.link, routed=len(logs) > 1)
         self.name = name
+        self.shards = [Shard(name, log, self.spawn, is_one_of_many=len(logs) > 1) for log in logs]
+        self.home = self.shards[0]
+        self.events, self.stored = self.home.events, self.home.stored
         self.settings = shared.plan.settings
         self.config: C = getattr(self.settings, name)
         self.data_dir = Path(self.settings.data_dir) / name
         self.data_dir.mkdir(mode=0o700, exist_ok=True)
         self.log = logging.getLogger(f"lockstep.{name}")
         self.cluster_id = shared.link.latest.header.cluster_id
-        self.client = shared.link.client.view(Delegation(name).metadata())
-        self.reader = shared.link.reader.view(Delegation(name).metadata())
-        self.directory = shared.reference.directory
+        self.directory = VenueDirectory(logs) if self.is_sharded else self.home.directory
         self.records = self.directory.records
         self.access_log = access_log
         self.auth = Authentication(shared.verifier, access_log)
@@ -88,13 +91,9 @@ class Context(Generic[C]):
         self.alarms: dict[str, str] = {}
         self.stores: list[Store] = []
         self.failure: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
-        self._shared, self._link = shared, shared.link
+        self._shared = shared
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._progress: dict[EventCursor, int] = {}
-        self._consumer: Consumer | None = None
-        self._lease: tuple[str, int] | None = None
         self._ports = listeners.RememberedPorts(self.data_dir / "ports.json")
-        self._clients = lru_cache(CLIENTS_CACHED)(self._client_for)
 
     @property
     def connected(self) -> bool:
@@ -104,7 +103,19 @@ class Context(Generic[C]):
     @property
     def seq(self) -> int | None:
         """The last event that the service has processed; None if it follows no stream."""
-        return max(self._progress.values(), default=None)
+        return self.home.seq
+
+    @property
+    def is_sharded(self) -> bool:
+        """Whether it covers several shards."""
+        return len(self.shards) > 1
+
+    def shard_of(self, symbol: str) -> Shard:
+        """The shard that trades a symbol; home for an unknown one."""
+        if self.is_sharded:
+            owner = self.home.directory.shards.owner(symbol)
+            return next((shard for shard in self.shards if shard.name == owner), self.home)
+        return self.home
 
     def path(self, configured: str) -> Path:
         """A path from the configuration, which is relative to that file."""
@@ -150,74 +161,15 @@ class Context(Generic[C]):
         await asyncio.Event().wait()
 
     async def sync(self) -> None:
-        """Wait until directory and records have caught up with the primary."""
-        await self._shared.reference.sync()
+        """Wait until directory and records have caught up with every shard that is up."""
+        if self.is_sharded:
+            await asyncio.gather(*(shard.if_up(shard.sync()) for shard in self.shards))
+        else:
+            await self.home.sync()
 
     async def snapshot(self) -> tuple[Engine, Position]:
-        """An engine in the market's current state, and the position to pass to `events`."""
-        engine, position = await take_snapshot(self._link)
-        await self._shared.reference.reach(position.seq)
-        return engine, position
-
-    async def events(
-        self,
-        after: Position | int = 0,
-        *,
-        kinds: Kinds | None = None,
-        linger_ms: int = 0,
-        prefer: str = STANDBY,
-    ) -> AsyncGenerator[Page, None]:
-        """Every batch after a position, once and in order, through failovers and outages.
-
-        Events that the nodes have pruned come from the history service, if it has them.
-
-        Args:
-            after: 0 starts at the first event.
-            kinds: skip batches without an event of these kinds.
-            linger_ms: collect for this long between pages, which saves CPU.
-            prefer: read from a node in this role (primary, standby, dr) if there is one.
-
-        Raises:
-            ClientError: SEQ_NOT_AVAILABLE if pruned, HISTORY_DIVERGED if the log was replaced.
-        """
-        cursor, reference = EventCursor(after, kinds, linger_ms), self._shared.reference
-        self._progress[cursor] = cursor.position.seq
-        try:
-            async with aclosing(self._pages(cursor, kinds, prefer)) as pages:
-                async for page in pages:
-                    for batch in page.batches:
-                        is_ahead = batch.head.last_seq > reference.position.seq
-                        if is_ahead and batch.kinds & DIRECTORY_KINDS.mask:
-                            await reference.reach(batch.head.last_seq)
-                    yield page
-                    self._progress[cursor] = page.position.seq
-        finally:
-            del self._progress[cursor]
-
-    async def _pages(
-        self, cursor: EventCursor, kinds: Kinds | None, prefer: str
-    ) -> AsyncGenerator[Page, None]:
-        while True:
-            try:
-                async with aclosing(self._link.pages(cursor, prefer)) as pages:
-                    async for page in pages:
-                        yield page
-            except SeqNotAvailableError:
-                pruned = cursor.position
-                if self.name != "history":
-                    async with aclosing(stored_pages(self.reader, pruned, kinds)) as pages:
-                        async for page in pages:
-                            cursor.position = page.position
-                            yield page
-                if cursor.position == pruned:
-                    raise
-
-    def stored(self, position: Position | int) -> None:
-        """Report that results up to here are durable. Retention keeps the later events."""
-        if self._consumer is None:
-            self._consumer = Consumer(self.name, self.client, self.records)
-            self.spawn(self._consumer.keep_reporting())
-        self._consumer.seq = position if isinstance(position, int) else position.seq
+        """`Shard.snapshot` of the process's own cluster."""
+        return await self.home.snapshot()
 
     def load_checkpoint(self) -> tuple[Position, bytes]:
         """What `save_checkpoint` stored last; at first the start of the stream."""
@@ -235,7 +187,7 @@ class Context(Generic[C]):
         from exchange.services.runtime.store import Store
 
         default = URL.create("sqlite", database=str(self.data_dir / "store.sqlite"))
-        store = Store(self.name, url or default, self.stored)
+        store = Store(self.name, url or default, {s.number: s.stored for s in self.shards})
         self.cleanup.push_async_callback(store.close)
         await store.migrate(migrations)
         self.stores.append(store)
@@ -260,31 +212,10 @@ class Context(Generic[C]):
         await lease.acquire(partial(self.alarm, "lease"), partial(self._enter, "standby"))
         self.cleanup.push_async_callback(lease.release)
         self.spawn(lease.keep())
-        self._lease = self.name, lease.version
-        self.client.metadata = self._client_for(None).metadata
-        self._clients.cache_clear()
+        for clients in (self, self.home):
+            clients.fence((self.name, lease.version))
         await self.sync()
         self._enter(state)
-
-    def client_for(self, principal: Principal) -> AsyncClient:
-        """A client on the shared connection with a principal's rights and rate limits."""
-        return self._clients(principal)
-
-    def connect(
-        self,
-        principal: Principal | None = None,
-        *,
-        endpoints: Sequence[str] = (),
-        followers: bool = False,
-    ) -> AsyncClient:
-        """As `client_for`, on a connection of its own for long streams. The caller closes it.
-
-        Without a principal it has the service's rights. It goes to the primary, unless given
-        `endpoints` or `followers`.
-        """
-        client = self._link.connect(endpoints, followers=followers)
-        client.metadata = self._clients(principal).metadata
-        return client
 
     def audit(
         self, kind: str, principal: Principal | None, action: str = "", detail: str = ""
@@ -314,7 +245,7 @@ class Context(Generic[C]):
         """The TLS 1.3 context for listeners; None if `[tls]` is not configured."""
         return server_context(self.settings.tls)
 
-    async def serve_grpc(self, *apis: Any) -> None:
+    async def serve_grpc(self, *apis: Any, policies: Sequence[Policy] = ()) -> None:
         """Serve and publish gRPC services, given as descriptor, servicer, descriptor, ..."""
         from exchange.services.runtime.grpc_host import GrpcHost
 
@@ -325,7 +256,7 @@ class Context(Generic[C]):
             with self._ports.bind(0) as probe:
                 host, port = probe.getsockname()
         pairs = list(zip(flat[::2], flat[1::2], strict=True))
-        server = GrpcHost(self, self._shared.verifier, pairs)
+        server = GrpcHost(self, self._shared.verifier, pairs, policies)
         self.cleanup.push_async_callback(server.stop)
         port = await server.start(join_address(host, port))
         self.spawn(server.keep_checking())
@@ -347,9 +278,6 @@ class Context(Generic[C]):
 
     def _checked(self, key: str, address: str) -> tuple[str, int]:
         return listeners.checked_address(key, address, self.settings, is_open=self.auth.is_open)
-
-    def _client_for(self, principal: Principal | None) -> AsyncClient:
-        return self._link.client.view(Delegation(self.name, self._lease, principal).metadata())
 
     def _task_done(self, task: asyncio.Task[Any]) -> None:
         self._tasks.discard(task)

@@ -29,6 +29,7 @@ class Service:
         default: whether `exchange up` starts it.
         extra: the package extras that install its dependencies.
         needs: the modules that those provide.
+        spans: on a sharded venue it runs on the home shard and covers all; else once per shard.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -37,6 +38,7 @@ class Service:
     default: bool = False
     extra: str = ""
     needs: tuple[str, ...] = ()
+    spans: bool = False
 
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""
@@ -58,13 +60,15 @@ def load_service(name: str) -> Service:
     return service
 
 
-def choose_services(names: Sequence[str]) -> tuple[dict[str, Service], list[str]]:
+def choose_services(
+    names: Sequence[str], *, per_shard: bool = False
+) -> tuple[dict[str, Service], list[str]]:
     """The named services, or the default ones with a note on each that is not installed."""
     wanted = " ".join(names).replace(",", " ").lower().split()
     chosen, notes = {}, []
     for name in wanted or service_names():
         service = load_service(name)
-        if wanted or service.default:
+        if wanted or (service.default and not (per_shard and service.spans)):
             if missing := service.missing():
                 notes.append(f"the {name} service {missing}")
             else:

@@ -22,7 +22,7 @@ from exchange.gateway.call import Call
 from exchange.gateway.dispatch import Dispatcher
 from exchange.gateway.health_service import HealthService
 from exchange.gateway.metrics import CallMetrics
-from exchange.gateway.policies import Handler
+from exchange.gateway.policies import Handler, Policy
 from exchange.gateway.policies.account_scope import AccountScope
 from exchange.gateway.reflection_service import ReflectionService
 from exchange.gateway.server import LAST_WORDS_S, server_options
@@ -42,6 +42,7 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         ctx: Context[Any],
         verifier: Verifier,
         apis: Sequence[tuple[ServiceDescriptor, object]],
+        policies: Sequence[Policy] = (),
     ) -> None:
         self._ctx, self._verifier = ctx, verifier
         defaults, tls = NodeConfig(data_dir=""), ctx.settings.tls
@@ -62,7 +63,10 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         )
         for descriptor, servicer in apis:
             self._dispatcher.add_to(
-                self._server, descriptor, servicer, policies=(_relay_errors, AccountScope())
+                self._server,
+                descriptor,
+                servicer,
+                policies=(_relay_errors, AccountScope(), *policies),
             )
             self._health.set(descriptor.full_name, healthy=True)
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)

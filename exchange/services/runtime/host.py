@@ -21,6 +21,7 @@ from exchange.services.runtime.context import Shared
 from exchange.services.runtime.reference_data import ReferenceData
 from exchange.services.runtime.runner import Runner
 from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.shard_logs import ShardLogs
 
 POLL_S = 0.01
 LOCK_S = 5.0
@@ -46,7 +47,9 @@ class ServiceHost:
         self._cleanup.push_async_callback(link.close)
         reference = ReferenceData(link)
         verifier = Verifier(link, reference, settings.tls)
-        self.shared = Shared(self._plan, link, reference, verifier)
+        logs = ShardLogs(settings, link, reference)
+        self._cleanup.push_async_callback(logs.close)
+        self.shared = Shared(self._plan, link, reference, verifier, logs)
         link.statuses = self.statuses
         for node in link.nodes:
             self._spawn(link.keep_reporting(node))
@@ -55,6 +58,7 @@ class ServiceHost:
         self._spawn(reference.follow())
         self._spawn(verifier.keep_checking())
         self._spawn(self._keep_flushing())
+        await self._open_shards()
         if settings.metrics_listen:
             from exchange.services.runtime.monitoring import serve_monitoring
 
@@ -103,6 +107,22 @@ class ServiceHost:
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._tasks.append(asyncio.create_task(work))
+
+    async def _open_shards(self) -> None:
+        """Connect to all shards for the spanning services, which restart when the list changes."""
+        names = [name for name, service in self._plan.services.items() if service.spans]
+        self.shared.logs.check(names)
+        opened = asyncio.Event()
+
+        def on_opened() -> None:
+            opened.set()
+            for name in self.runners.keys() & names:
+                self.runners[name].restart()
+
+        if names:
+            self._spawn(self.shared.logs.follow(on_opened))
+            while not opened.is_set():
+                await self.watch(POLL_S)
 
     async def _keep_flushing(self) -> None:
         while True:

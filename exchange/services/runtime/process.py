@@ -68,7 +68,7 @@ async def _run(
     written = None
     try:
         while True:
-            if host.endpoints != written:
+            if host.endpoints != written or not path.exists():  # noqa: ASYNC240 - a local stat
                 replace_text(path, json.dumps(host.endpoints, indent=2) + "\n")
                 if written is None:
                     on_ready([f"services: {', '.join(host.runners) or 'none'}", *lines])

@@ -43,9 +43,16 @@ class Runner:
         self.context.failure.cancel()
         await self._task
 
+    def restart(self) -> None:
+        """End the current run, without an alarm, and begin another."""
+        self.context.state = "starting"
+        self.context.failure.cancel()
+
     def status(self) -> ServiceStatus:
         """The service's row in `exctl status`."""
         ctx = self.context
+        for shard in ctx.shards:
+            ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
         return ServiceStatus(
             name=self.name,
             state=ctx.state,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from typing import Any, TypeVar
@@ -35,22 +35,30 @@ class Store:
     """Runs transactions off the event loop: writes in order on one thread, reads beside them.
 
     Attributes:
-        position: up to where the stream's results are stored.
+        positions: up to where each shard's results are stored, by its number.
     """
 
     def __init__(
-        self, name: str, url: str | sa.URL, on_stored: Callable[[Position], None] = lambda _: None
+        self,
+        name: str,
+        url: str | sa.URL,
+        on_stored: Mapping[int, Callable[[Position], None]] | None = None,
     ) -> None:
         self.name = name
-        self.position = Position()
         self.engine = _engine(name, url)
-        self._on_stored = on_stored
+        self._on_stored = on_stored or {0: lambda _: None}
+        self.positions = dict.fromkeys(self._on_stored, Position())
         self._writer = ThreadPoolExecutor(1, f"{name}-store")
+
+    @property
+    def position(self) -> Position:
+        """Up to where the results of the process's own cluster are stored."""
+        return self.positions[0]
 
     async def migrate(self, migrations: Sequence[Migration]) -> None:
         """Apply the migrations that the database lacks, all or none, and load the position."""
         try:
-            self.position = await self.write(lambda db: self._migrate(db, migrations))
+            self.positions = await self.write(lambda db: self._migrate(db, migrations))
         except sa.exc.DatabaseError as error:
             raise OperatorFault(f"cannot open {self.engine.url}: {error.orig}") from error
 
@@ -66,21 +74,25 @@ class Store:
         return await asyncio.to_thread(run)
 
     async def write(
-        self, work: Callable[[sa.Connection], T], *, position: Position | None = None
+        self,
+        work: Callable[[sa.Connection], T],
+        *,
+        position: Position | Mapping[int, Position] | None = None,
     ) -> T:
-        """Run `work` in a transaction that also saves `position`, if given."""
+        """Run `work` in a transaction that also saves `position`, or those of some shards."""
+        reached = {0: position} if isinstance(position, Position) else dict(position or {})
 
         def run() -> T:
             with self.engine.begin() as db:
-                if position is not None:
-                    self._advance(db, position)
+                for shard, to in reached.items():
+                    self._advance(db, shard, to)
                 result = work(db)
-            self.position = position or self.position
+            self.positions |= reached
             return result
 
         result = await asyncio.get_running_loop().run_in_executor(self._writer, run)
-        if position is not None:
-            self._on_stored(position)
+        for shard, to in reached.items():
+            self._on_stored[shard](to)
         return result
 
     async def rows(self, query: sa.Executable) -> Sequence[sa.Row[Any]]:
@@ -107,18 +119,25 @@ class Store:
         await asyncio.to_thread(self._writer.shutdown)
         self.engine.dispose()
 
-    def _advance(self, db: sa.Connection, position: Position) -> None:
-        row = STATE.update().where(STATE.c.service == self.name, STATE.c.seq == self.position.seq)
+    def _row_of(self, shard: int) -> str:
+        return f"{self.name}@{shard}" if shard else self.name
+
+    def _advance(self, db: sa.Connection, shard: int, position: Position) -> None:
+        own = STATE.c.service == self._row_of(shard)
+        row = STATE.update().where(own, STATE.c.seq == self.positions[shard].seq)
         if not db.execute(row.values(position._asdict())).rowcount:
             raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
 
-    def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> Position:
+    def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
         if db.dialect.name == "postgresql":  # services may share a database and start together
             db.execute(sa.select(sa.func.pg_advisory_xact_lock(zlib.crc32(STATE.name.encode()))))
         STATE.create(db, checkfirst=True)
-        own = STATE.c.service == self.name
-        if db.execute(STATE.select().where(own)).first() is None:
-            db.execute(STATE.insert().values(service=self.name))
+        own, positions = STATE.c.service == self.name, {}
+        for shard in self.positions:
+            row = db.execute(STATE.select().filter_by(service=self._row_of(shard))).first()
+            if row is None:
+                db.execute(STATE.insert().values(service=self._row_of(shard)))
+            positions[shard] = Position(row.seq, row.ts_ns) if row else Position()
         state = db.execute(STATE.select().where(own)).one()
         if state.schema_version > len(migrations):
             raise OperatorFault(
@@ -128,7 +147,7 @@ class Store:
         for migration in migrations[state.schema_version :]:
             migration(Operations(MigrationContext.configure(db)))
         db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
-        return Position(state.seq, state.ts_ns)
+        return positions
 
 
 def _engine(name: str, address: str | sa.URL) -> sa.Engine:

@@ -30,4 +30,32 @@ def _v1(op: Operations) -> None:
     op.get_bind().execute(CHECKPOINT.insert().values(state=b"{}"))
 
 
-MIGRATIONS = [_v1]
+SHARD_CHECKPOINTS = sa.Table(
+    "surveillance_shard_checkpoints",
+    sa.MetaData(),
+    sa.Column("shard", sa.Integer, primary_key=True, autoincrement=False),
+    sa.Column("state", sa.LargeBinary),
+)
+"""Those of the shards other than home."""
+
+
+def _v2(op: Operations) -> None:
+    SHARD_CHECKPOINTS.create(op.get_bind())
+
+
+def checkpoint(db: sa.Connection, shard: int) -> bytes:
+    """The detectors' saved state."""
+    own = sa.select(SHARD_CHECKPOINTS.c.state).filter_by(shard=shard)
+    return db.scalar(own if shard else CHECKPOINT.select()) or b"{}"
+
+
+def save_checkpoint(db: sa.Connection, shard: int, state: bytes) -> None:
+    """Replace it."""
+    if shard:
+        db.execute(SHARD_CHECKPOINTS.delete().filter_by(shard=shard))
+        db.execute(SHARD_CHECKPOINTS.insert(), {"shard": shard, "state": state})
+    else:
+        db.execute(CHECKPOINT.update(), {"state": state})
+
+
+MIGRATIONS = [_v1, _v2]

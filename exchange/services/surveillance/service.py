@@ -31,7 +31,7 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1.surveillance_service_pb2 import DESCRIPTOR
     from exchange.services.runtime.webhooks import Webhooks, check_url
     from exchange.services.surveillance.detection.monitor import Monitor
-    from exchange.services.surveillance.schema import CHECKPOINT, MIGRATIONS
+    from exchange.services.surveillance.schema import MIGRATIONS, checkpoint
     from exchange.services.surveillance.servicer import SurveillanceServicer
     from exchange.services.surveillance.watcher import Watcher
 
@@ -45,10 +45,12 @@ async def run(ctx: Context[Config]) -> None:
     if config.database:
         await ctx.lease()
     store = await ctx.open_store(MIGRATIONS, config.database)
-    monitor = await store.read(
-        lambda db: Monitor(config.thresholds, db.scalars(CHECKPOINT.select()).one())
+    monitors = await store.read(
+        lambda db: {
+            s.number: Monitor(config.thresholds, checkpoint(db, s.number)) for s in ctx.shards
+        }
     )
-    watcher = Watcher(ctx, store, monitor, hooks)
+    watcher = Watcher(ctx, store, monitors, hooks)
     servicer = SurveillanceServicer(ctx, watcher)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["SurveillanceService"], servicer)
     ctx.ready()
@@ -60,6 +62,7 @@ SERVICE = Service(
     Config,
     summary="market abuse alerts and cases",
     default=True,
+    spans=True,
     extra="compliance",
     needs=("sqlalchemy", "alembic", "aiohttp", "pyarrow"),
 )

@@ -14,6 +14,7 @@ from exchange.errors import ClientFault
 from exchange.gateway.call import Call
 from exchange.services.history.reading import with_archive
 from exchange.services.runtime import Context, lookups
+from exchange.services.runtime.venue_directory import local_id, venue_id
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.cases import STATUS_AFTER, Case, account_label, alert_message
 from exchange.services.surveillance.detection.state import Alert
@@ -35,7 +36,7 @@ class SurveillanceServicer:
         size, before = lookups.page(request)
         status = request.status and lookups.one_of("status", request.status, STATUS_AFTER.values())
         pattern = request.pattern and lookups.one_of("pattern", request.pattern, PATTERNS)
-        instrument = lookups.instrument_id(directory, request.symbol)
+        symbol = directory.symbol(lookups.instrument_id(directory, request.symbol))
         accounts = self._accounts(request.member)
         query = ALERTS.select().where(ALERTS.c.ts_ns >= period.start, ALERTS.c.ts_ns < period.stop)
         if before is not None:
@@ -49,7 +50,7 @@ class SurveillanceServicer:
             alert = msgspec.json.decode(row.alert, type=Alert)
             if (
                 pattern in {"", alert.pattern}
-                and instrument in {0, alert.instrument_id}
+                and symbol in {"", directory.symbol(alert.instrument_id)}
                 and (not accounts or accounts.intersection(alert.accounts))
                 and status in {"", Case(directory, alert.id).status}
             ):
@@ -75,8 +76,10 @@ class SurveillanceServicer:
     ) -> pb.ReplayAlertResponse:
         """The book around an alert."""
         alert = await self._alert(request.id)
-        work = partial(replay, alert, self._ctx.directory)
-        return await with_archive(self._ctx, alert.ts_ns + MARGIN_NS, work)
+        number, alert.instrument_id = local_id(alert.instrument_id)
+        (shard,) = (shard for shard in self._ctx.shards if shard.number == number)
+        work = partial(replay, alert, shard.directory)
+        return await with_archive(shard, alert.ts_ns + MARGIN_NS, work)
 
     async def ListAnomalyScores(
         self, request: pb.ListAnomalyScoresRequest, call: Call
@@ -85,8 +88,9 @@ class SurveillanceServicer:
         directory, accounts = self._ctx.directory, self._accounts(request.member)
         async with self._watcher.busy:
             scores = [
-                (*one.score, one.owner, market.instrument_id, len(one.baseline))
-                for market in self._watcher.monitor.state.markets.values()
+                (*one.score, one.owner, venue_id(shard, market.instrument_id), len(one.baseline))
+                for shard, monitor in self._watcher.monitors.items()
+                for market in monitor.state.markets.values()
                 for one in market.traders.values()
                 if one.score and (not accounts or one.owner in accounts)
             ]

@@ -124,12 +124,17 @@ def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterat
     related = defaultdict(list)
     for account, owner in groups.items():
         related[owner].append(account)
-    insiders: dict[int, dict[int, list[tuple[int, int]]]] = defaultdict(dict)
+    insiders: dict[str, dict[int, list[tuple[int, int]]]] = defaultdict(dict)
     for one in entries(directory, "insiders"):
         for account in related.get(groups.get(one.account_id, 0), [one.account_id]):
-            insiders[one.instrument_id].setdefault(account, []).append((one.start_ns, one.end_ns))
+            insiders[directory.symbol(one.instrument_id)].setdefault(account, []).append(
+                (one.start_ns, one.end_ns)
+            )
     for news in entries(directory, "announcements"):
-        listed, accounts = directory.instrument(news.instrument_id), insiders[news.instrument_id]
+        listed, accounts = (
+            directory.instrument(news.instrument_id),
+            insiders[directory.symbol(news.instrument_id)],
+        )
         if listed and accounts and news.start_ns in period:
             about = news.start_ns, news.side, news.text or "an announcement"
             yield Inquiry(news.instrument_id, listed.qty_decimals, *about, accounts, limits)

@@ -1,6 +1,7 @@
 """Runs the detectors on the live stream, and stores and announces each alert once.
 
 A restart replays from the last checkpoint. That raises the same ids, which are then skipped.
+Every detector looks at one instrument, so each shard has its own monitor and they share the alerts.
 """
 
 from __future__ import annotations
@@ -14,24 +15,28 @@ from typing import Any
 
 import msgspec
 from google.protobuf.json_format import MessageToDict
+from msgspec.structs import replace
 
 from exchange.client import SeqNotAvailableError
 from exchange.errors import ClientFault, Overloaded
+from exchange.model.batch import EventBatch
+from exchange.model.event import InstrumentChanged
 from exchange.model.event_columns import rows
 from exchange.model.record_store import RecordChanged
 from exchange.model.risk_event import EmergencyClosed
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import show_moment
 from exchange.services.history.reading import with_archive
-from exchange.services.runtime import Context, Position
+from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.store import Store
+from exchange.services.runtime.venue_directory import venue_id
 from exchange.services.runtime.webhooks import Webhooks
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.backtest import investigate
 from exchange.services.surveillance.cases import alert_message
 from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.detection.state import Alert
-from exchange.services.surveillance.schema import ALERTS, CHECKPOINT, INQUIRIES
+from exchange.services.surveillance.schema import ALERTS, INQUIRIES, save_checkpoint
 
 LINGER_MS = 100
 CHECKPOINT_S = 30.0
@@ -41,54 +46,78 @@ _LISTS = {watch_lists.PREFIX + name for name in watch_lists.COLUMNS}
 
 
 class Watcher:
-    """The writing half of the service. `busy` is held while a thread changes the monitor."""
+    """The writing half of the service. `busy` is held while a thread changes a monitor."""
 
     def __init__(
-        self, ctx: Context[Any], store: Store, monitor: Monitor, hooks: Webhooks | None
+        self, ctx: Context[Any], store: Store, monitors: dict[int, Monitor], hooks: Webhooks | None
     ) -> None:
-        self._ctx, self.store, self.monitor, self._hooks = ctx, store, monitor, hooks
+        self._ctx, self.store, self.monitors, self._hooks = ctx, store, monitors, hooks
         self.busy, self._lists_changed = asyncio.Lock(), asyncio.Event()
 
     async def run(self) -> None:
         """Watch until cancelled."""
-        self._ctx.stored(self.store.position)
-        self._ctx.spawn(self._keep_investigating())
+        for shard in self._ctx.shards:
+            self._ctx.spawn(self._watch(shard))
+        await self._keep_investigating()
+
+    async def _watch(self, shard: Shard) -> None:
+        shard.stored(self.store.positions[shard.number])
         while True:
             try:
-                await self._follow()
+                await self._follow(shard)
             except SeqNotAvailableError:
-                _, position = await self._ctx.snapshot()
-                self._ctx.alarm("gap", f"events up to {position.seq} were pruned unexamined")
-                self.monitor = Monitor(self.monitor.limits)
-                self.monitor.load(self._ctx.directory)
-                await self._checkpoint(position)
+                _, position = await shard.snapshot()
+                text = f"{shard.name} events up to {position.seq} were pruned unexamined"
+                self._ctx.alarm("gap", text.lstrip())
+                self.monitors[shard.number] = monitor = Monitor(self._ctx.config.thresholds)
+                monitor.load(shard.directory)
+                await self._checkpoint(shard, position)
 
-    async def _follow(self) -> None:
-        due, evicted = time.monotonic() + CHECKPOINT_S, self.monitor.state.evicted
-        async for batches, position in self._ctx.events(self.store.position, linger_ms=LINGER_MS):
+    async def _follow(self, shard: Shard) -> None:
+        monitor, stored = self.monitors[shard.number], self.store.positions
+        due, evicted = time.monotonic() + CHECKPOINT_S, monitor.state.evicted
+        async for batches, position in shard.events(stored[shard.number], linger_ms=LINGER_MS):
             async with self.busy:
-                alerts = await asyncio.to_thread(self.monitor.feed, batches)
-            await self._publish(alerts)
+                if self._ctx.is_sharded and batches:
+                    self._share(shard, batches)
+                alerts = await asyncio.to_thread(monitor.feed, batches)
+            await self._publish(shard, alerts)
             if any(name in _LISTS for (name,) in rows(batches, RecordChanged, "record.namespace")):
                 self._lists_changed.set()
             closes = list(rows(batches, EmergencyClosed, "seq", "ts_ns", "operator", "reason"))
             for seq, ts_ns, operator, reason in closes:
                 data = {"time": show_moment(ts_ns), "operator": operator, "reason": reason}
+                data |= {"shard": shard.name} if shard.name else {}
                 await self._notify("market.emergency_close", f"close-{seq}-{ts_ns}", data)
-            if closes or (time.monotonic() >= due and position.seq > self.store.position.seq):
-                await self._checkpoint(position)
-                lost = self.monitor.state.evicted - evicted
-                self._ctx.alarm("memory", f"dropped {lost} active owners' state" if lost else "")
+            if closes or (time.monotonic() >= due and position.seq > stored[shard.number].seq):
+                await self._checkpoint(shard, position)
+                lost = monitor.state.evicted - evicted
+                text = f"dropped {lost} active owners' state" if lost else ""
+                self._ctx.alarm(f"memory{shard.name}", text)
                 due, evicted = time.monotonic() + CHECKPOINT_S, evicted + lost
 
-    async def _checkpoint(self, position: Position) -> None:
+    def _share(self, shard: Shard, batches: list[EventBatch]) -> None:
+        """Give a monitor home's related accounts, and the baselines of symbols that come to it."""
+        monitor = self.monitors[shard.number]
+        if shard.number:
+            monitor.relate(self._ctx.directory)
+        for (number,) in rows(batches, InstrumentChanged, "instrument.instrument_id"):
+            for other in self._ctx.shards:
+                listed = other.directory.instrument_by_symbol(shard.directory.symbol(number))
+                markets = self.monitors[other.number].state.markets
+                if listed and other is not shard and listed.instrument_id in markets:
+                    monitor.inherit(number, markets[listed.instrument_id])
+
+    async def _checkpoint(self, shard: Shard, position: Position) -> None:
+        monitor = self.monitors[shard.number]
         await self.store.write(
-            lambda db: db.execute(CHECKPOINT.update(), {"state": self.monitor.save()}).rowcount,
-            position=position,
+            lambda db: save_checkpoint(db, shard.number, monitor.save()),
+            position={shard.number: position},
         )
 
-    async def _publish(self, alerts: list[Alert]) -> None:
+    async def _publish(self, shard: Shard, alerts: list[Alert]) -> None:
         for alert in alerts:
+            alert.instrument_id = venue_id(shard.number, alert.instrument_id)
             if not await self.store.rows(ALERTS.select().filter_by(id=alert.id)):
                 message = MessageToDict(alert_message(alert, self._ctx.directory))
                 await self._notify("surveillance.alert", f"alert-{alert.id}", message)
@@ -120,15 +149,20 @@ class Watcher:
         ctx, problem = self._ctx, ""
         done = {row.digest for row in await self.store.rows(INQUIRIES.select())}
         for inquiry in list(
-            watch_lists.inquiries(ctx.directory, self.monitor.limits, range(now_ns))
+            watch_lists.inquiries(ctx.directory, ctx.config.thresholds, range(now_ns))
         ):
             if (digest := sha256(msgspec.json.encode(inquiry)).hexdigest()) in done:
                 continue
             try:
-                alerts = await with_archive(ctx, inquiry.ts_ns, partial(investigate, inquiry))
+                symbol = ctx.directory.symbol(inquiry.instrument_id)
+                for shard in ctx.shards:
+                    if listed := shard.directory.instrument_by_symbol(symbol):
+                        work = partial(
+                            investigate, replace(inquiry, instrument_id=listed.instrument_id)
+                        )
+                        await self._publish(shard, await with_archive(shard, inquiry.ts_ns, work))
             except ClientFault as fault:
                 problem = f"an announcement is not examined yet: {fault}"
             else:
-                await self._publish(alerts)
                 await self.store.execute(INQUIRIES.insert().values(digest=digest))
         return problem

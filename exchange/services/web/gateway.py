@@ -11,13 +11,13 @@ from aiohttp import web
 
 from exchange.client import AsyncClient
 from exchange.errors import ClientFault
-from exchange.services.runtime import Context, Permission, Principal, allows, require
+from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
 from exchange.services.web.binance.listen_keys import ListenKeys
 from exchange.services.web.config import Config
 from exchange.services.web.market.monitor import Monitor
 from exchange.services.web.market.order_entry import OrderEntry
 from exchange.services.web.market.units import Markets
-from exchange.services.web.problems import Problem
+from exchange.services.web.problems import Problem, invalid
 from exchange.services.web.rate_limit import RateLimit
 from exchange.services.web.streaming.hub import Hub
 
@@ -36,12 +36,15 @@ class Gateway:
         self.hosts |= {urlsplit(f"//{host}").hostname for host in ctx.config.hosts}
         self.origins = {origin.lower().rstrip("/") for origin in ctx.config.origins}
         self.markets = Markets(ctx)
-        self.monitor = Monitor(ctx)
-        self.orders = OrderEntry(ctx, self.monitor.order_seconds.append)
-        self.hub = Hub(ctx, self.monitor)
+        self.monitors = {shard: Monitor(ctx, shard) for shard in ctx.shards}
+        self.orders = OrderEntry(ctx, self._observe)
+        self.hub = Hub(ctx, list(self.monitors.values()))
         self.listen_keys = ListenKeys(self.hub)
         self.reads = RateLimit(ctx.config.read_rate)
         self.local_token = _stored_token(ctx.data_dir / "console-token") if ctx.auth.is_open else ""
+
+    def _observe(self, shard: Shard, seconds: float) -> None:
+        self.monitors[shard].order_seconds.append(seconds)
 
     async def sign_in(self, token: str, address: str) -> Call:
         """The caller that a bearer token proves; "" is the anonymous caller."""
@@ -86,8 +89,7 @@ class Call:
     @property
     def client(self) -> AsyncClient:
         """A client with the caller's rights and rate limits."""
-        own = self.principal
-        return self.ctx.client_for(own if own.address else own._replace(address=self.address))
+        return self.ctx.client_for(self._origin)
 
     @property
     def markets(self) -> Markets:
@@ -130,6 +132,34 @@ class Call:
         if own and named not in {"", own}:
             raise Problem(403, "NOT_YOURS", f"this key is limited to account {own!r}")
         return named or own
+
+    async def require_account(self, member: str, account: str) -> None:
+        """Refuse an unknown account. Every shard knows all of them."""
+        shard = next((shard for shard in self.ctx.shards if not shard.is_down), self.ctx.home)
+        await self.client_on(shard).positions(member=member, account=account)
+
+    def require_all_shards(self) -> None:
+        """Refuse at once what cannot be answered without a shard that is down."""
+        for shard in self.ctx.shards:
+            if shard.is_down:
+                raise shard.outage()
+
+    def shard(self, name: str) -> Shard:
+        """The shard that a request names."""
+        for shard in self.ctx.shards:
+            if shard.name == name:
+                return shard
+        names = ", ".join(shard.name for shard in self.ctx.shards) or "none; leave it out"
+        raise invalid("shard", f"{name[:40]!r} is not one of the shards: {names}")
+
+    def client_on(self, shard: Shard) -> AsyncClient:
+        """As `client`, for one shard alone."""
+        return shard.client_for(self._origin)
+
+    @property
+    def _origin(self) -> Principal:
+        own = self.principal
+        return own if own.address else own._replace(address=self.address)
 
 
 def _stored_token(path: Path) -> str:

@@ -18,6 +18,7 @@ SERVICE = Service(
     Config,
     summary="REST, WebSocket and the console",
     default=True,
+    spans=True,
     extra="web",
     needs=("aiohttp",),
 )

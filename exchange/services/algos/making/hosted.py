@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from functools import partial
 
 import msgspec
@@ -11,28 +12,34 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.errors import ClientFault
 from exchange.model.instrument import Instrument
 from exchange.model.price_scale import PriceScale
-from exchange.services.algos.config import Config
+from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
 from exchange.services.algos.making.live import LiveMaker, position_of
 from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.services.algos.units import invalid, value_units
 from exchange.services.algos.venues.broker import persist
-from exchange.services.runtime import Context, Principal
+from exchange.services.runtime import Context, Principal, Shard
 
 BREACHES = "algos.breaches"
 STEP_S = 0.25
 
 
 def start_makers(ctx: Context[Config]) -> None:
-    """Run one maker per configured member."""
-    for member in {each.member for each in ctx.config.makers}:
-        ctx.spawn(_make(ctx, member))
+    """Run one maker per configured member and shard."""
+    groups = defaultdict(list)
+    for each in ctx.config.makers:
+        groups[each.member, ctx.shard_of(each.symbol.upper())].append(each)
+    for (member, shard), configs in groups.items():
+        ctx.spawn(_make(ctx, member, shard, configs))
 
 
-async def _make(ctx: Context[Config], member: str) -> None:
-    client, quoters = ctx.connect(Principal(member=member)), []
+async def _make(
+    ctx: Context[Config], member: str, shard: Shard, configs: list[MakerConfig]
+) -> None:
+    client, quoters = shard.connect(Principal(member=member)), []
     ctx.cleanup.push_async_callback(client.close)
-    for config in (each for each in ctx.config.makers if each.member == member):
+    await shard.loaded()
+    for config in configs:
         key = f"{member}/{config.symbol}"
         try:
             if (instrument := ctx.directory.instrument_by_symbol(config.symbol.upper())) is None:
@@ -46,7 +53,7 @@ async def _make(ctx: Context[Config], member: str) -> None:
             config
         ):
             quoters[-1].breach = "a limit was breached before the restart"
-    maker = LiveMaker(client, quoters, partial(ctx.alarm, f"maker {member}"))
+    maker = LiveMaker(client, quoters, partial(ctx.alarm, f"maker {member} {shard.name}".rstrip()))
     await maker.run(partial(_refresh, ctx, maker), STEP_S)
 
 

@@ -168,7 +168,7 @@ class Broker:
             if cash:
                 legs.append(leg(asset=instrument.currency, amount=CASH.text(way * cash)))
         try:
-            await self._ctx.client.transfer(
+            await self._ctx.shard_of(instrument.symbol).client.transfer(
                 legs,
                 f"fill of {child.id} at {child.venue}",
                 allow_overdraft=True,

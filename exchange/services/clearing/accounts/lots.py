@@ -167,7 +167,7 @@ class Lots:
 
 
 def _order(row: TradeRow | Entry) -> tuple[int, int]:
-    return (row.after_trade, row.id) if isinstance(row, Entry) else (row.id, 0)
+    return (row.after_trade, row.id) if isinstance(row, Entry) else (row.number, 0)
 
 
 def _take(lot: Lot, qty: Fraction | int) -> int:

@@ -39,7 +39,7 @@ class Report:
     def trades(self, start: str = "") -> Iterator[TradeRow]:
         """The account's trades from `start` to the end of the period."""
         rows = self.history.trades(Selection([self.account], start, self.end))
-        return (row for row in rows if row.id <= self._last_trade)
+        return (row for row in rows if row.number <= self._last_trade)
 
     @cached_property
     def entries(self) -> list[Entry]:
@@ -63,10 +63,13 @@ class Report:
 
     def closable(self, trade_id: int) -> set[str]:
         """The lots that were open just before a trade, on its other side."""
-        trades = [row for row in self.trades() if row.id <= trade_id]
+        trade = self.history.trade(trade_id)
+        trades = [row for row in self.trades() if trade and row.number <= trade.number]
         if not trades or (trade := trades.pop()).id != trade_id:
             return set()
-        entries = [e for e in self.entries if e.after_trade < trade_id or e.kind == "lot selection"]
+        entries = [
+            e for e in self.entries if e.after_trade < trade.number or e.kind == "lot selection"
+        ]
         unit = unit_of(self.market.instruments[trade.instrument])
         lots = Lots(self.market, self.account, trades, entries).open[unit].values()
         return {lot.id for lot in lots if (lot.qty > 0) == (trade.seller == self.account)}

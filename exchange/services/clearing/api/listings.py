@@ -53,7 +53,9 @@ def page(request: Any, rows: Sequence[T]) -> tuple[Sequence[T], str]:
 
 def token_after(request: Any, rows: Sequence[Any]) -> str:
     """The next token of a listing that is paged by id."""
-    return encode_page_token(rows[-1].id) if len(rows) == window(request)[1] else ""
+    if len(rows) != window(request)[1]:
+        return ""
+    return encode_page_token(getattr(rows[-1], "number", rows[-1].id))
 
 
 def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
@@ -62,7 +64,7 @@ def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatu
     house = sorted(item for item in books.settled.items() if item[0][0] < 0)
     return pb.GetClearingStatusResponse(
         business_date=books.head.date,
-        last_trade_id=books.head.last_trade,
+        last_trade_id=books.head.last_trade_id or books.head.last_trade,
         open_obligations=len(books.obligations),
         fails=sum(one.status == "failing" for one in books.obligations.values()),
         queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)),

@@ -71,6 +71,9 @@ class Servicer:
 
     async def VerifyClearing(self, request: object, call: Call) -> pb.VerifyClearingResponse:
         """Compare with the engine."""
+        for shard in self._ctx.shards:
+            if shard.is_down:
+                raise fields.refused(f"cannot compare: {shard.outage().message}")
         return await self._keeper.verify()
 
     async def SubmitDepositoryMessage(
@@ -87,7 +90,7 @@ class Servicer:
         await self._keeper.sync()
         is_retry = await self._keeper.look(lambda books: books.history.request(key))
         if request.member and fields.number(request.amount, "amount") > 0 and not is_retry:
-            balances = (await self._ctx.client.portfolios(request.member))[0].balances
+            balances = (await self._ctx.home.client.portfolios(request.member))[0].balances
             free = next(
                 (b.withdrawable for b in balances if b.currency == request.currency.upper()), "0"
             )

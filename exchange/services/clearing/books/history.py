@@ -49,13 +49,15 @@ class History:
     def add_trade(self, trade: tuple[Any, ...]) -> None:
         """Queue a trade, given as the fields of a TradeRow."""
         rows = self._added[TRADES]
-        rows.append(trade[:_CASH] + tuple([f"{cash}" if cash else "0" for cash in trade[_CASH:]]))
+        trade_id, number = trade[0], trade[-1]
+        cash = [f"{cash}" if cash else "0" for cash in trade[_CASH:-1]]
+        rows.append((number, *trade[1:_CASH], *cash, None if trade_id == number else trade_id))
         if len(rows) >= _BUFFERED_MAX:
             self.flush()
 
     def replace_trade(self, trade: TradeRow) -> None:
         """Store a bust or correction."""
-        self._execute(TRADES.delete().where(TRADES.c.id == trade.id))
+        self._execute(TRADES.delete().where(TRADES.c.id == trade.number))
         self.add_trade(trade)
 
     def flush(self) -> None:
@@ -65,13 +67,18 @@ class History:
 
     def trade(self, trade_id: int) -> TradeRow | None:
         """One trade."""
-        found = list(self.trades(Selection(after=_id(trade_id) - 1, limit=1)))
-        return found[0] if found and found[0].id == trade_id else None
+        key, columns = _id(trade_id), TRADES.c
+        for wanted in (
+            sa.and_(columns.id == key, columns.trade_id.is_(None)),
+            columns.trade_id == key,
+        ):
+            if row := self._execute(TRADES.select().where(wanted)).first():
+                return _trade(row)
+        return None
 
     def trades(self, selection: Selection) -> Iterator[TradeRow]:
-        """Trades by id."""
-        for row in self._select(TRADES, selection, "buyer", "seller"):
-            yield TradeRow._make((*row[:_CASH], *map(int, row[_CASH:])))
+        """Trades by number."""
+        yield from map(_trade, self._select(TRADES, selection, "buyer", "seller"))
 
     def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
         """Journal rows by id; with `movements`, only those that change a balance."""
@@ -123,6 +130,10 @@ class History:
         ]
         both = sa.union(*(scan.subquery().select() for scan in scans))
         return self._execute(both.order_by(order).limit(wanted.limit))
+
+
+def _trade(row: sa.Row[Any]) -> TradeRow:
+    return TradeRow._make((row[-1] or row[0], *row[1:_CASH], *map(int, row[_CASH:-1]), row[0]))
 
 
 def _id(number: int) -> int:

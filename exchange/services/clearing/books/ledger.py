@@ -1,6 +1,7 @@
 """Settled balances, and the postings that change them.
 
 For every account and unit: settled + pending = the engine's balance + transfers not yet applied.
+On a sharded venue that balance is the sum over all shards, with what is in transit between them.
 """
 
 from __future__ import annotations
@@ -52,11 +53,17 @@ class Books:
         expiries: when each live contract or bond expires.
         defaulted: the next step of each default, and the successor's account.
         channels: where each member's notices go.
+        shards: their numbers by name; empty on an unsharded venue.
     """
 
-    def __init__(self, db: sa.Connection, channels: Mapping[str, Sequence[str]]) -> None:
+    def __init__(
+        self,
+        db: sa.Connection,
+        channels: Mapping[str, Sequence[str]],
+        shards: Mapping[str, int] | None = None,
+    ) -> None:
         self.history, self.market, self.channels = History(db), Market(db), channels
-        self.now_ns = 0
+        self.now_ns, self.shards = 0, shards or {}
         self._heads = Stored(db, "head", int, Head)
         self.head = self._heads.get(0, Head())
         self.settled = Stored(db, "settled", tuple[int, str], int)
@@ -71,6 +78,12 @@ class Books:
         self.tiers = Stored(db, "tier", int, int)
         self.flows = Stored(db, "flow", tuple[int, str, bool], int)
         self.holds = Stored(db, "hold", tuple[int, str], tuple[int, int])
+        self._shard_holds = {
+            shard: Stored(db, f"hold@{shard}", tuple[int, str], tuple[int, int])
+            for shard in self.shards.values()
+            if shard
+        }
+        self.in_transit = Stored(db, "in_transit", tuple[int, str], int)
         self.expiries = Stored(db, "expiry", int, int)
         self.final_prices = Stored(db, "final_price", int, int)
         self.abandoned = Stored(db, "abandoned", tuple[int, int], int)
@@ -91,9 +104,17 @@ class Books:
         """Write all changes in the current transaction."""
         self._heads.put(0, self.head)
         self.history.flush()
-        for part in (*vars(self).values(), *vars(self.market).values()):
+        for part in (
+            *vars(self).values(),
+            *vars(self.market).values(),
+            *self._shard_holds.values(),
+        ):
             if isinstance(part, Stored):
                 part.save(self.history.db)
+
+    def holds_on(self, shard: int) -> Stored[tuple[int, str], tuple[int, int]]:
+        """The `holds` of a shard."""
+        return self._shard_holds[shard] if shard else self.holds
 
     def total(self, account: int, unit: str) -> int:
         """A trade-date balance."""
@@ -173,8 +194,9 @@ class Books:
     def transfer(self, reason: str, legs: list[Leg]) -> None:
         """Queue legs for the engine that the books already show."""
         step = LEGS_MAX // 2  # each may need a balancing leg
-        for start in range(0, len(legs), step):
-            self.command("transfer", reason).legs = legs[start : start + step]
+        for group in _by_security(legs) if self.shards else [legs]:
+            for start in range(0, len(group), step):
+                self.command("transfer", reason).legs = group[start : start + step]
 
     def command(self, action: str, reason: str, **arguments: Any) -> Effect:
         """Queue an engine command. Its id follows from its cause, so a replay recognises it."""
@@ -190,3 +212,12 @@ class Books:
         for channel in self.channels.get(self.market.members[member], ()):
             body = json_text({"type": kind, "data": data})
             self.history.add(NOTICES, channel, hashlib.sha256(body.encode()).hexdigest()[:32], body)
+
+
+def _by_security(legs: list[Leg]) -> Iterable[list[Leg]]:
+    """Securities may be on different shards. Cash goes with the first."""
+    first = next((leg.unit for leg in legs if leg.unit.startswith("#")), "")
+    groups = defaultdict(list)
+    for leg in legs:
+        groups[leg.unit if leg.unit.startswith("#") else first].append(leg)
+    return groups.values()

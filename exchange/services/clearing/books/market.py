@@ -13,11 +13,19 @@ from exchange.services.clearing.books.stored import Stored
 
 
 class Market:
-    """Instruments, members, accounts and marks. Lookups by name raise ClientFault."""
+    """Instruments, members, accounts and marks. Lookups by name raise ClientFault.
+
+    Attributes:
+        aliases: the id of a symbol that a further shard has listed, by that shard and its own id.
+        traded_on: the shard whose terms and phase of an instrument count; absent = home.
+    """
 
     def __init__(self, db: sa.Connection) -> None:
         self.instruments = Stored(db, "instrument", int, Instrument)
         self.phases = Stored(db, "phase", int, int)
+        self.aliases = Stored(db, "alias", tuple[int, int], int)
+        self.traded_on = Stored(db, "traded_on", int, int)
+        self.shard_phases = Stored(db, "shard_phase", tuple[int, int], int)
         self.marks = Stored(db, "mark", int, int)
         self.members = Stored(db, "member", int, str)
         self.accounts = Stored(db, "account", int, Account)

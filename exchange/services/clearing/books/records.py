@@ -24,7 +24,7 @@ class House(IntEnum):
 
 
 class Head(msgspec.Struct):
-    """The business date, rules and counters."""
+    """The business date, rules and counters. `last_trade` is a `TradeRow.number`."""
 
     date: str = ""
     rules: Rules = Rules()
@@ -32,6 +32,7 @@ class Head(msgspec.Struct):
     last_obligation: int = 0
     last_entry: int = 0
     last_effect: int = 0
+    last_trade_id: int = 0
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
@@ -130,7 +131,11 @@ class Cover(msgspec.Struct):
 
 
 class TradeRow(NamedTuple):
-    """A cleared trade. `worth` is its value in the reporting currency, where coins are involved."""
+    """A cleared trade. `worth` is its value in the reporting currency, where coins are involved.
+
+    `number` is its place in the books. It differs from `id` only on a sharded venue, whose trade
+    ids are not in the order of time.
+    """
 
     id: int
     ts_ns: int
@@ -150,6 +155,7 @@ class TradeRow(NamedTuple):
     buy_commission: int
     sell_commission: int
     worth: int
+    number: int
 
 
 class Entry(NamedTuple):

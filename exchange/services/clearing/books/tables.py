@@ -18,7 +18,8 @@ def _table(name: str, *columns: str) -> sa.TableClause:
 
 
 STATE = _table("state", "kind", "key", "body")
-TRADES = _table("trades", *TradeRow._fields)
+TRADES = _table("trades", *TradeRow._fields[:-1], "trade_id")
+"""`id` holds a trade's number, and `trade_id` its id if that differs."""
 JOURNAL = _table("journal", *Entry._fields)
 VALUATIONS = _table("valuations", *Valuation._fields)
 PRICES = _table("prices", "date", "body")
@@ -59,7 +60,19 @@ def _v1(op: Operations) -> None:
     create("notices", "id", "id", "channel event_id body", "channel")
 
 
-MIGRATIONS = [_v1]
+def _v2(op: Operations) -> None:
+    op.add_column(TRADES.name, sa.Column("trade_id", sa.BigInteger))
+    where = sa.text("trade_id IS NOT NULL")
+    op.create_index(
+        "clearing_trades_trade_id",
+        TRADES.name,
+        ["trade_id"],
+        sqlite_where=where,
+        postgresql_where=where,
+    )
+
+
+MIGRATIONS = [_v1, _v2]
 
 
 def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, ...]]) -> None:

@@ -90,11 +90,12 @@ def clear(
             terms[key] = found.price_offset, found.cash_scale, *cycle, _is_plain(books, found)
             marks.put(key, price)
         offset, scale, due, is_deferred, is_plain = terms[key]
-        head.last_trade, marks[key] = trade_id, price
+        number = head.last_trade + 1 if books.shards else trade_id
+        head.last_trade, head.last_trade_id, marks[key] = number, trade_id, price
         value = (price - offset) * qty * scale
         buy_fee, sell_fee = fees.get(trade_id, (0, 0))
         known = trade_id, ts_ns, head.date, due, is_deferred, "confirmed", key, buyer, seller
-        row = (*known, price, qty, value, 0, buy_fee, sell_fee, 0, 0, value)
+        row = (*known, price, qty, value, 0, buy_fee, sell_fee, 0, 0, value, number)
         if is_plain and not is_first:
             add_side(key, buyer, qty, -value, buy_fee)
             add_side(key, seller, -qty, value, sell_fee)
@@ -138,7 +139,7 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
         price = new.price if new.status == "corrected" else instrument.reference_price
         books.market.marks.put(old.instrument, price or old.price)
     for action in books.actions.ordered():
-        if action.instrument == old.instrument and old.id <= action.last_cum_trade:
+        if action.instrument == old.instrument and old.number <= action.last_cum_trade:
             for account, qty in ((old.buyer, change), (old.seller, -change)):
                 action.entitled[account] = action.entitled.get(account, 0) + qty
             books.actions.put(action.id, action).status = "ex"

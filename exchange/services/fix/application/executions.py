@@ -2,25 +2,37 @@
 
 The stream is the only source of reports, so its position says what has been reported. An order
 belongs to the FIX session if one of its order sessions at the exchange entered it. Reading stops
-at a disconnect and resumes at the next logon.
+at a disconnect and resumes at the next logon. Each shard has its own stream and position.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from operator import attrgetter
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client import NotFoundError, OverloadedError, SeqNotAvailableError, UnavailableError
+from exchange.client import (
+    AuthenticationError,
+    NotFoundError,
+    OverloadedError,
+    PermissionDeniedError,
+    SeqNotAvailableError,
+    UnavailableError,
+)
+from exchange.model.shards import shard_number
 from exchange.services.fix.application.commands import LiveOrder
+from exchange.services.fix.application.mass_cancel_parts import MassCancelParts, Part
 from exchange.services.fix.application.peer import Peer, newest_seq
 from exchange.services.fix.application.quotes import QuoteRequest
 from exchange.services.fix.application.rejects import reject
 from exchange.services.fix.application.reports import ORD_STATUS, Reporter
 from exchange.services.fix.protocol.codec import Message, timestamp
 from exchange.services.fix.protocol.session import State
+from exchange.services.fix.protocol.tags import Tag
+from exchange.services.runtime import Shard
 
 RETRY_S = 0.5
 LIVE_ORDERS_MAX = 50_000
@@ -37,6 +49,7 @@ class Executions:
 
     Attributes:
         waiting: requests whose answer is expected on the stream, by client order id.
+        targets: on a sharded venue, the shards that each of those went to.
         answered: set when `waiting` has shrunk.
         order_sessions: ids of the order sessions that this FIX session has opened.
         live: its open orders by client order id.
@@ -46,88 +59,108 @@ class Executions:
         self._peer = peer
         self.reporter = Reporter(peer)
         self.waiting: dict[str, Message] = {}
+        self.targets: dict[str, Sequence[Shard]] = {}
+        self.parts = MassCancelParts(peer.journal)
         self.answered = asyncio.Event()
         self.order_sessions = peer.journal.notes("order_sessions")
         self.live: dict[str, LiveOrder] = {}
         self._quotes: dict[str, QuoteRequest] = {}
 
-    async def follow(self, *, to_present: bool = False) -> None:
+    async def catch_up(self, shards: Sequence[Shard]) -> list[Shard]:
+        """Report up to the present. Returns the shards that are left out because they are down."""
+        return [s for s in shards if await s.if_up(self.follow(s, to_present=True)) is None]
+
+    async def follow(self, shard: Shard, *, to_present: bool = False) -> int:
         """Report events for ever, or up to the present. Several calls may run at once."""
-        peer, journal = self._peer, self._peer.journal
+        peer, journal, client = self._peer, self._peer.journal, self._peer.clients[shard.number]
         while True:
             try:
-                end = await newest_seq(peer.client) if to_present else None
-                async with aclosing(peer.client.execution_pages(journal.event_seq + 1)) as pages:
+                end = await newest_seq(client) if to_present else None
+                if shard.number and not journal.position(shard.number):  # down at the first logon
+                    journal.advance(shard.number, await newest_seq(client))
+                start = journal.position(shard.number) + 1
+                async with aclosing(client.execution_pages(start)) as pages:
                     async for page in pages:
-                        await self._take(page)
+                        await self._take(shard, page)
                         if end is not None and page.seq >= end:
-                            return
+                            return end
                         await peer.connection.writable.wait()
             except (UnavailableError, OverloadedError):
                 await asyncio.sleep(RETRY_S)
+            except (AuthenticationError, PermissionDeniedError):
+                if not shard.number:
+                    raise
+                await asyncio.sleep(RETRY_S)  # the mirror is behind; a revocation ends the session
             except SeqNotAvailableError as error:
-                self._skip(error)
+                self._skip(shard, error)
 
-    async def take_repeat(self, result: pb.CommandResult) -> None:
+    async def take_repeat(self, shard: Shard, result: pb.CommandResult) -> None:
         """Answer a request from a result that says that the exchange knew it already."""
         if result.reports:
             report = result.reports[0]
-            self._on_refusal(report, (await self._originals([report])).get(report.cl_ord_id))
+            report.exec_id += shard.id_base
+            self._on_refusal(report, (await self._originals(shard, [report])).get(report.cl_ord_id))
         else:
-            self._on_mass_cancel(result.mass_cancel_report)
+            self._on_mass_cancel(shard, result.mass_cancel_report)
         self.answered.set()
 
-    def _skip(self, error: SeqNotAvailableError) -> None:
+    def _skip(self, shard: Shard, error: SeqNotAvailableError) -> None:
         peer, journal = self._peer, self._peer.journal
-        if journal.event_seq > error.newest_seq:
+        if (position := journal.position(shard.number)) > error.newest_seq:
             text = "the exchange was restored to an earlier state"
-            journal.event_seq = error.newest_seq
+            journal.advance(shard.number, error.newest_seq)
             self.live.clear()
             self.reporter.forget()
             for session_id in list(self.order_sessions):
-                self.order_sessions.put(session_id, None)
+                if shard_number(session_id) == shard.number:
+                    self.order_sessions.put(session_id, None)
         else:
             text = "the exchange no longer keeps all events since this session's last report"
-            journal.event_seq = max(journal.event_seq, error.oldest_seq - 1)
+            journal.advance(shard.number, max(position, error.oldest_seq - 1))
         text += "; reconcile with OrderMassStatusRequest and TradeCaptureReportRequest"
         peer.send("B", (148, "Reports may be missing"), (33, 1), (58, text))
-        for key in list(self.waiting):
+        for key in [key for key in self.waiting if shard in self.targets.get(key, [shard])]:
             self.answer(key, "outcome unknown")
             peer.send("B", (148, "Outcome unknown"), (33, 1), (58, f"check request {key}"))
         self.answered.set()
 
-    async def _take(self, page: pb.SubscribeExecutionsResponse) -> None:
+    async def _take(self, shard: Shard, page: pb.SubscribeExecutionsResponse) -> None:
         peer, reports = self._peer, list(page.reports)
         await peer.know({report.symbol for report in reports})
-        originals = await self._originals(reports)
+        originals = await self._originals(shard, reports)
         if peer.session.state is State.CLOSED and not peer.journal.unanswered:
             await asyncio.Future()  # left for the next logon, which may reset the sequence
         # No await from here on: the reports and the position must reach the same commit.
-        start = peer.journal.event_seq
+        start = peer.journal.position(shard.number)
         rows: list[pb.ExecutionReport | pb.MassCancelReport] = [*page.mass_cancel_reports, *reports]
         if len(rows) > len(reports):
             rows.sort(key=lambda row: row.exec_id)
         if rows and rows[0].exec_id <= start:
             rows = [row for row in rows if row.exec_id > start]
+        if base := shard.id_base:
+            for row in rows:
+                row.exec_id += base
         terms = {report.exec_id: report for report in reports if report.HasField("terms")}
         for row in rows:
             if isinstance(row, pb.MassCancelReport):
-                self._on_mass_cancel(row)
+                self._on_mass_cancel(shard, row)
             elif row.poss_dup or row.exec_type in _REFUSED:
                 self._on_refusal(row, originals.get(row.cl_ord_id))
             else:
                 self._on_event(row, terms)
-        peer.journal.event_seq = max(start, page.seq)
+        peer.journal.advance(shard.number, max(start, page.seq))
         self.answered.set()
 
-    async def _originals(self, reports: list[pb.ExecutionReport]) -> dict[str, api.Order]:
+    async def _originals(
+        self, shard: Shard, reports: list[pb.ExecutionReport]
+    ) -> dict[str, api.Order]:
         """The orders whose client order ids were used again."""
         found = {}
         for report in reports:
             is_duplicate = report.poss_dup or report.reject_reason == _DUPLICATE
             if is_duplicate and (key := report.cl_ord_id) in self.waiting:
                 try:
-                    found[key] = await self._peer.client.get_order(key)
+                    found[key] = await self._peer.clients[shard.number].get_order(key)
                 except NotFoundError:
                     continue  # the id was that of a request without an order
         return found
@@ -138,17 +171,44 @@ class Executions:
             self.waiting[key] = request
             if quotes:
                 self._quotes[key] = quotes
+            if self._peer.ctx.is_sharded:
+                self.targets[key] = self._likely_targets(
+                    request, quotes.open[key] if quotes else request
+                )
+
+    def _likely_targets(self, request: Message, entry: Mapping[int, str]) -> Sequence[Shard]:
+        ctx = self._peer.ctx
+        is_for_all = request.get(530) == "7" or (request[35] == "Z" and Tag.Symbol not in entry)
+        return ctx.shards if is_for_all else [ctx.shard_of(entry.get(55, ""))]
+
+    def is_stuck(self, key: str) -> bool:
+        """Whether the answer to a command has to wait for a shard that is down."""
+        return any(shard.is_down for shard in self.targets.get(key, ()))
+
+    def forget(self, request: Message) -> None:
+        """Stop waiting for a request. It stays unanswered."""
+        for key in [key for key, known in self.waiting.items() if known is request]:
+            for table in (self.waiting, self._quotes, self.targets):
+                table.pop(key, None)
+
+    def conclude(self, key: str, shard: Shard, part: Part) -> Part | None:
+        """Take one shard's result of a command. Returns the whole once all its shards have one."""
+        targets = self.targets.get(key, ())
+        return self.parts.add(key, shard, part, len(targets)) if len(targets) > 1 else part
 
     def expect_nothing(self) -> None:
         """Stop waiting. The requests stay unanswered."""
         self.waiting.clear()
         self._quotes.clear()
+        self.targets.clear()
 
     def answer(self, key: str, problem: str = "") -> Message | None:
         """Stop waiting for a command. Returns its request if the caller must now answer that."""
         request = self.waiting.pop(key, None)
         if request is None:
             return None
+        if self.targets and len(self.targets.pop(key, ())) > 1:
+            self.parts.drop(key)
         if quotes := self._quotes.pop(key, None):
             quotes.settle(key, problem)
             if quotes.open:
@@ -207,11 +267,15 @@ class Executions:
             event, order_id = report.exec_id, report.order_id
             reject(peer, request, reason, text, event=event, order_id=order_id, status=status)
 
-    def _on_mass_cancel(self, report: pb.MassCancelReport) -> None:
-        peer, moment = self._peer, report.transact_time
-        if (request := self.answer(report.cl_ord_id, report.text)) is None:
+    def _on_mass_cancel(self, shard: Shard, report: pb.MassCancelReport) -> None:
+        peer, moment, key = self._peer, report.transact_time, report.cl_ord_id
+        whole = self.conclude(key, shard, Part(report.canceled_count, report.poss_dup))
+        if whole is None or (request := self.answer(key, whole.problem or report.text)) is None:
             return
-        if report.poss_dup or request[35] != "q":
+        if whole.problem:
+            reject(peer, request, 0, whole.problem)
+            return
+        if whole.is_repeat or request[35] != "q":
             text = f"ClOrdID (11) {report.cl_ord_id} has been used; choose another"
             reject(peer, request, _DUPLICATE, text)
             return
@@ -219,7 +283,7 @@ class Executions:
             "r",
             *((11, report.cl_ord_id), (37, f"M{report.exec_id}")),
             *((1369, None if peer.is_fix44 else report.exec_id), (530, request[530])),
-            *((531, request[530]), (533, report.canceled_count), (55, report.symbol)),
+            *((531, request[530]), (533, whole.canceled), (55, report.symbol)),
             *((54, request.get(54)), (60, timestamp(moment.seconds, moment.nanos))),
         )
 

@@ -8,32 +8,27 @@ market: it is sent again, or rejected if it has become stale.
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Sequence
-from functools import partial
+from contextlib import suppress
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client import ClientError, NotFoundError, UnavailableError
+from exchange.client import ClientError, NotFoundError
 from exchange.client.commands import Command
 from exchange.client.decimals import INT64_MAX
-from exchange.client.order_session import OrderSession
 from exchange.services.fix.application import commands
 from exchange.services.fix.application.executions import RETRY_S, Executions, live_order
+from exchange.services.fix.application.lane import Entry, Lane
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.quotes import QUOTE_TYPES, QuoteRequest
 from exchange.services.fix.application.rejects import reject
 from exchange.services.fix.application.reports import ORD_STATUS
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.protocol.codec import Message, parse
-from exchange.services.runtime import Permission
+from exchange.services.fix.protocol.tags import Tag
+from exchange.services.runtime import Permission, Shard
 
-STALE_S = 30
 IN_FLIGHT_MAX = 2048
 BATCH_MAX = 512
-
-Entry = tuple[Message, Command]
-Results = asyncio.Future[list[pb.CommandResult]]
 
 
 class OrderEntry(Desk):
@@ -47,37 +42,50 @@ class OrderEntry(Desk):
         self._waiting = self.executions.waiting
         self._unanswered = peer.journal.unanswered
         self._recovered = [parse(raw) for raw in self._unanswered]
-        self._unsent: list[Entry] = []
-        self._sent: dict[int, list[Entry]] = {}
-        self._repeating = asyncio.Lock()
-        self._wake = asyncio.Event()
-        self._is_broken = False
+        self._lanes = {
+            shard: Lane(peer, shard, self.executions, self.refuse, self._queue)
+            for shard in peer.ctx.shards
+        }
 
     async def start(self) -> list[Message]:
         """Start reporting. Returns the requests of earlier connections that are still to do."""
         recovered, self._recovered = self._recovered, []
-        for message in reversed(recovered):
-            quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
-            self.executions.expect(message, quotes)
-        if self.peer.journal.event_seq != self.peer.login.event_seq:
-            await self.executions.follow(to_present=True)
-        self.executions.expect_nothing()
-        self.peer.spawn(self.executions.follow())
-        self.peer.spawn(self._send())
-        return [message for message in recovered if message.raw in self._unanswered]
+        peer, executions = self.peer, self.executions
+        self._expect(recovered)
+        present = peer.login.event_seqs
+        behind = [s for s in self._lanes if peer.journal.position(s.number) != present[s.number]]
+        unread = {*await executions.catch_up(behind), *(s for s in self._lanes if s.is_down)}
+        held = {
+            self._waiting[key].raw: self._waiting[key]
+            for key, shards in executions.targets.items()
+            if unread.intersection(shards)
+        }
+        executions.expect_nothing()
+        if late := [message for message in recovered if message.raw in held]:
+            self._expect(late)
+            peer.spawn(self._resume(late, unread))
+        for shard, lane in self._lanes.items():
+            peer.spawn(executions.follow(shard))
+            peer.spawn(lane.run())
+        return [m for m in recovered if m.raw in self._unanswered and m.raw not in held]
 
     async def handle(self, message: Message) -> None:
         """Translate a request and queue it for the exchange."""
         key, msg_type = message.get(11, ""), message[35]
         most = IN_FLIGHT_MAX // (1 + len(message.raw) // 1024)  # every commit stores them all
         while key in self._waiting or len(self._waiting) >= most:
+            if self.executions.is_stuck(key):
+                text = f"ClOrdID (11) {key} is in use by a request whose shard is unavailable"
+                raise RefusalError(text, api.REJECT_REASON_DUPLICATE_CL_ORD_ID)
+            if key not in self._waiting and self._answerable() < most:
+                break
             await self._next_answer()
         if msg_type in QUOTE_TYPES:
             quotes = QuoteRequest(message)
             sides = await quotes.commands(self.peer)
             self.executions.expect(message, quotes)
-            self._unsent += [(message, side) for side in sides]
-            self._wake.set()
+            for side in sides:
+                self._queue((message, side), side.symbol)
             return
         command: Command | None
         if msg_type == "D":
@@ -89,10 +97,9 @@ class OrderEntry(Desk):
         else:
             command = commands.mass_cancel(message)
         if command is not None:
+            symbol = await self._symbol(message, command) if self.peer.ctx.is_sharded else ""
             self._waiting[key] = message
-            self._unsent.append((message, command))
-            self._wake.set()
-            if len(self._unsent) == BATCH_MAX:
+            if self._queue((message, command), symbol) == BATCH_MAX:
                 await asyncio.sleep(0)
 
     def refuse(self, message: Message, error: RefusalError, order: api.Order | None = None) -> None:
@@ -103,8 +110,8 @@ class OrderEntry(Desk):
         reject(self.peer, message, error.reason, str(error), order_id=order_id, status=status)
 
     async def settle(self) -> None:
-        """Wait until all earlier requests have been answered."""
-        while self._waiting:
+        """Wait until all earlier requests have been answered, unless their shard is down."""
+        while self._answerable():
             await self._next_answer()
 
     async def find(self, message: Message, tag: int) -> api.Order:
@@ -118,9 +125,58 @@ class OrderEntry(Desk):
         await self.peer.know([order.symbol])
         return order
 
+    def _expect(self, recovered: list[Message]) -> None:
+        for message in reversed(recovered):
+            quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
+            self.executions.expect(message, quotes)
+
+    async def _resume(self, requests: list[Message], shards: set[Shard]) -> None:
+        """Go on with recovered requests once their shards are back and have been read."""
+        for shard in shards:
+            await self.executions.follow(shard, to_present=True)
+        for message in requests:
+            if message.raw in self._unanswered:
+                self.executions.forget(message)
+                try:
+                    await self.handle(message)
+                except RefusalError as error:
+                    self.refuse(message, error)
+                except ClientError as error:
+                    self.refuse(message, RefusalError(str(error)))
+
+    async def _symbol(self, message: Message, command: Command) -> str:
+        """The symbol whose shard takes a command; "" for all shards."""
+        ctx, live = self.peer.ctx, self.executions.live
+        if isinstance(command, pb.NewOrder | pb.MassCancel):
+            used = live.get(command.cl_ord_id)
+            if used and ctx.shard_of(used.symbol) is not ctx.shard_of(command.symbol):
+                text = f"ClOrdID (11) {command.cl_ord_id} has been used; choose another"
+                raise RefusalError(text, api.REJECT_REASON_DUPLICATE_CL_ORD_ID)
+            return command.symbol
+        if order := live.get(command.orig_cl_ord_id):
+            return order.symbol
+        if (entry := self._waiting.get(command.orig_cl_ord_id)) and Tag.Symbol in entry:
+            return entry[55]
+        if ctx.directory.instrument_by_symbol(message.get(55, "")):
+            return message[55]
+        return (await self.find(message, 41)).symbol
+
+    def _queue(self, entry: Entry, symbol: str) -> int:
+        """Hand a command to the lanes of its shards. Returns how many wait in the last one."""
+        ctx = self.peer.ctx
+        shards = [ctx.shard_of(symbol)] if symbol else ctx.shards
+        if ctx.is_sharded:
+            self.executions.targets[entry[1].cl_ord_id] = shards
+        return [self._lanes[shard].put(entry) for shard in shards][-1]
+
+    def _answerable(self) -> int:
+        return len(self._waiting) - sum(map(self.executions.is_stuck, self.executions.targets))
+
     async def _next_answer(self) -> None:
         self.executions.answered.clear()
-        await self.executions.answered.wait()
+        with suppress(TimeoutError):  # a shard may go down meanwhile
+            async with asyncio.timeout(RETRY_S if self.peer.ctx.is_sharded else None):
+                await self.executions.answered.wait()
 
     async def _replace(self, message: Message) -> pb.ReplaceOrder | None:
         order, now = self.executions.live.get(message.get(41, "")), None
@@ -141,97 +197,3 @@ class OrderEntry(Desk):
             declined = self.executions.reporter.adjustment(order.order_id).order_qty
             command.order_qty = min(max(1, command.order_qty + declined), INT64_MAX)
         return command
-
-    async def _send(self) -> None:
-        """Keep an order session open from the first request on."""
-        peer = self.peer
-        while True:
-            while not (self._unsent or self._sent):
-                self._wake.clear()
-                await self._wake.wait()
-            session = peer.client.order_session(
-                cancel_on_disconnect=peer.login.cancel_on_disconnect, reconnect=False
-            )
-            try:
-                async with session:
-                    self.executions.order_sessions.put(session.logon.session_id, 1)
-                    await self._resolve_doubt()
-                    await self._feed(session)
-            except ClientError as error:
-                peer.journal.log("event", f"order entry interrupted: {error}")
-                if session.logon.session_id:
-                    await asyncio.sleep(RETRY_S / 10)
-                    continue
-                if not isinstance(error, UnavailableError):
-                    for entry in self._unsent:
-                        self._fail(entry, str(error))
-                    self._unsent = []
-                self._drop_stale()
-                await asyncio.sleep(RETRY_S)
-
-    async def _resolve_doubt(self) -> None:
-        # The new logon is in the log behind everything that the old order session entered.
-        if self._sent:
-            await self.executions.follow(to_present=True)
-            sent = [entry for batch in self._sent.values() for entry in batch]
-            self._unsent[:0] = filter(self._is_waiting, sent)
-            self._sent.clear()
-        self._is_broken = False
-
-    async def _feed(self, session: OrderSession) -> None:
-        while not self._is_broken:
-            self._drop_stale()
-            if not self._unsent:
-                self._wake.clear()
-                await self._wake.wait()
-                continue
-            batch, self._unsent = self._unsent, []
-            self.peer.journal.commit()
-            self._sent[id(batch)] = batch
-            parts = await session.post([command for _, command in batch])
-            parts[-1].add_done_callback(partial(self._on_results, batch, parts))
-
-    def _on_results(self, batch: list[Entry], parts: Sequence[Results], last: Results) -> None:
-        if last.cancelled() or last.exception():
-            self._is_broken = True
-            self._wake.set()
-            return
-        self._sent.pop(id(batch), None)
-        results = (result for part in parts for result in part.result())
-        repeats = []
-        for entry, result in zip(batch, results, strict=True):
-            if result.HasField("fault"):
-                self._fail(entry, f"{result.fault.reason}: {result.fault.message}")
-            elif (
-                reports[0] if (reports := result.reports) else result.mass_cancel_report
-            ).poss_dup:
-                repeats.append((entry, result))
-        if repeats:
-            self.peer.spawn(self._answer_repeats(repeats))
-
-    async def _answer_repeats(self, repeats: list[tuple[Entry, pb.CommandResult]]) -> None:
-        """Answer from the results, because the stream omits repeats of long-finished orders."""
-        async with self._repeating:
-            if any(self._is_waiting(entry) for entry, _ in repeats):
-                await self.executions.follow(to_present=True)
-            for entry, result in repeats:
-                if self._is_waiting(entry):
-                    await self.executions.take_repeat(result)
-
-    def _is_waiting(self, entry: Entry) -> bool:
-        return self._waiting.get(entry[1].cl_ord_id) is entry[0]
-
-    def _fail(self, entry: Entry, text: str) -> None:
-        if self._is_waiting(entry) and self.executions.answer(entry[1].cl_ord_id, text):
-            self.refuse(entry[0], RefusalError(text))
-        self.executions.answered.set()
-
-    def _drop_stale(self) -> None:
-        """Reject requests that have waited too long. The cancel of one order is never stale."""
-        limit, arrived = time.time() - STALE_S, self._unanswered
-        if self._unsent and arrived.get(self._unsent[0][0].raw, 0) < limit:
-            text = f"not entered: the request did not reach the exchange within {STALE_S} s"
-            for entry in self._unsent:
-                if entry[0][35] != "F" and arrived.get(entry[0].raw, 0) < limit:
-                    self._fail(entry, text)
-            self._unsent = list(filter(self._is_waiting, self._unsent))

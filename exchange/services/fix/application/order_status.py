@@ -25,7 +25,7 @@ class OrderStatus(Desk):
 
     async def handle(self, message: Message) -> None:
         """Answer with one ExecutionReport per order."""
-        await self._orders.executions.follow(to_present=True)  # missed reports come first
+        await self._orders.executions.catch_up(self.peer.ctx.shards)  # missed reports come first
         if message[35] == "AF":
             await self._mass_status(message)
             return

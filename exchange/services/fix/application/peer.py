@@ -24,14 +24,14 @@ from exchange.services.runtime import Context, Permission, Principal
 SUBSCRIPTIONS_MAX = 100
 """Per session. Each symbol of a market data request counts as one."""
 
-Work = Coroutine[Any, Any, None]
+Work = Coroutine[Any, Any, object]
 
 
 class Login(NamedTuple):
-    """An authenticated Logon, with the newest event at that time and the schedule's window."""
+    """An authenticated Logon, with each shard's newest event then, and the schedule's window."""
 
     principal: Principal
-    event_seq: int
+    event_seqs: dict[int, int]
     window: tuple[float, float] | None
     drop_copy: bool
     cancel_on_disconnect: bool
@@ -42,6 +42,7 @@ class Peer:
 
     Attributes:
         client: acts with the member's rights and rate limits.
+        clients: the same for each shard alone, by its number.
         failure: the first error of a spawned task.
     """
 
@@ -60,9 +61,13 @@ class Peer:
         self.journal = journal
         self.is_fix44 = session.identity.begin_string == FIX44
         self.client = ctx.connect(login.principal)
+        self.clients = {
+            shard.number: shard.connect(login.principal) if ctx.is_sharded else self.client
+            for shard in ctx.shards
+        }
         self.failure: BaseException | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
-        self._subscriptions: dict[tuple[str, str], tuple[asyncio.Task[None], int]] = {}
+        self._tasks: set[asyncio.Task[object]] = set()
+        self._subscriptions: dict[tuple[str, str], tuple[asyncio.Task[object], int]] = {}
 
     def send(self, msg_type: str, *pairs: Field, resend: bool = True) -> None:
         """Send a message of these fields."""
@@ -94,7 +99,7 @@ class Peer:
         if not all(self.ctx.directory.instrument_by_symbol(name) for name in symbols if name):
             await self.ctx.sync()
 
-    def spawn(self, work: Work) -> asyncio.Task[None]:
+    def spawn(self, work: Work) -> asyncio.Task[object]:
         """Run a task that ends with the session. If it fails, the session ends."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
@@ -135,9 +140,9 @@ class Peer:
             for task in self._tasks:
                 task.cancel()
             await asyncio.wait(self._tasks, timeout=1)
-        await self.client.close()
+        await asyncio.gather(*(client.close() for client in {self.client, *self.clients.values()}))
 
-    def _on_done(self, task: asyncio.Task[None]) -> None:
+    def _on_done(self, task: asyncio.Task[object]) -> None:
         self._tasks.discard(task)
         if task.cancelled() or (error := task.exception()) is None:
             return

@@ -7,7 +7,6 @@ import hashlib
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.commands import Command
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import (
     RefusalError,
@@ -54,7 +53,7 @@ class QuoteRequest:
             }
         self._entry_count, self._command_count = len(entries), len(self.open)
 
-    async def commands(self, peer: Peer) -> list[Command]:
+    async def commands(self, peer: Peer) -> list[pb.NewOrder | pb.MassCancel]:
         """The commands for the exchange. Raises RefusalError if any entry cannot be translated."""
         message, account = self._message, self._message.get(1)
         if not self.open or self._entry_count > ENTRIES_MAX:
@@ -67,7 +66,7 @@ class QuoteRequest:
                 )
                 for key, entry in self.open.items()
             ]
-        found: list[Command] = []
+        found = []
         for key, entry in self.open.items():
             instrument = await peer.instrument(entry)
             px, qty = scales(instrument)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from contextlib import aclosing
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.client import SeqNotAvailableError
+from exchange.client import AsyncClient, SeqNotAvailableError
 from exchange.services.fix.application.peer import Desk, newest_seq
 from exchange.services.fix.application.reports import EXEC_TYPES, commission, exec_id, fill_id
 from exchange.services.fix.application.values import (
@@ -19,7 +20,7 @@ from exchange.services.fix.application.values import (
 )
 from exchange.services.fix.protocol.codec import Field, Message, timestamp, timestamp_ns
 from exchange.services.fix.protocol.tags import Tag
-from exchange.services.runtime import Permission
+from exchange.services.runtime import Permission, Shard
 
 _TRANS_TYPES = {
     api.EXEC_TYPE_TRADE: 0,
@@ -68,39 +69,52 @@ class TradeCapture(Desk):
 
     async def _serve(self, request: Message, period: range) -> None:
         peer, is_snapshot = self.peer, request.get(263) != "1"
-        present = await newest_seq(peer.client)
-        start, is_cut = await self._start(period.start, present)
+        shards = [peer.ctx.shard_of(request[55])] if Tag.Symbol in request else peer.ctx.shards
+        scans = []
+        for shard in shards:
+            if shard.is_down:
+                raise shard.outage()
+            client = peer.clients[shard.number]
+            present = await newest_seq(client)
+            scans.append((shard, present, *await self._start(client, period.start, present)))
+        is_cut = any(scan[-1] for scan in scans)
         warning = "the exchange no longer keeps the start of this period" if is_cut else None
         self._acknowledge(request, _ACCEPTED, (58, warning))
         wanted = [(name, request[tag]) for tag, name in _FILTERS.items() if tag in request]
-        count, held = 0, None  # a snapshot holds one report back, to mark the last
-        async with aclosing(peer.client.execution_pages(start)) as pages:
-            async for page in pages:
-                for report in page.reports:
-                    if (
-                        report.exec_type in _TRANS_TYPES
-                        and report.transact_time.ToNanoseconds() in period
-                        and all(str(getattr(report, name)) == value for name, value in wanted)
-                    ):
-                        count += 1
-                        due, held = (held, report) if is_snapshot else (report, None)
-                        if due is not None:
-                            await self._report(request, due, present)
-                if is_snapshot and page.seq >= present:
-                    break
-                await peer.pace()
+        count = 0
+        held: tuple[ExecutionReport, int] | None = None  # a snapshot marks its last report
+
+        async def scan(shard: Shard, present: int, start: int) -> None:
+            nonlocal count, held
+            async with aclosing(peer.clients[shard.number].execution_pages(start)) as pages:
+                async for page in pages:
+                    for report in page.reports:
+                        if _matches(report, period, wanted):
+                            count += 1
+                            report.exec_id += shard.id_base
+                            found = report, present + shard.id_base
+                            due, held = (held, found) if is_snapshot else (found, None)
+                            if due is not None:
+                                await self._report(request, *due)
+                    if is_snapshot and page.seq >= present:
+                        break
+                    await peer.pace()
+
+        async with asyncio.TaskGroup() as tasks:
+            for shard, present, start, _ in scans:
+                tasks.create_task(scan(shard, present, start))
         if held is not None:
-            await self._report(request, held, present, (912, "Y"))
+            await self._report(request, *held, (912, "Y"))
         self._acknowledge(request, _COMPLETED, (748, count))
 
-    async def _start(self, since_ns: int, present: int) -> tuple[int, bool]:
+    async def _start(self, client: AsyncClient, since_ns: int, present: int) -> tuple[int, bool]:
         """Bisect for an event shortly before a time, and say whether retention cut the search."""
         low, high, is_cut = 1, present + 1, False
         while True:
             is_close = high - low <= _SCANNED_EVENTS
             probe = low if is_close else (low + high) // 2
             try:
-                is_early = await self._is_before(probe, since_ns, present)
+                is_early = await self._is_before(client, probe, since_ns, present)
             except SeqNotAvailableError as error:
                 if error.oldest_seq <= probe:
                     raise
@@ -110,8 +124,8 @@ class TradeCapture(Desk):
                 return low, is_cut and not is_early
             low, high = (probe, high) if is_early else (low, probe)
 
-    async def _is_before(self, seq: int, since_ns: int, present: int) -> bool:
-        async with aclosing(self.peer.client.execution_pages(seq)) as pages:
+    async def _is_before(self, client: AsyncClient, seq: int, since_ns: int, present: int) -> bool:
+        async with aclosing(client.execution_pages(seq)) as pages:
             async for page in pages:
                 if page.reports:
                     return page.reports[0].transact_time.ToNanoseconds() < since_ns
@@ -140,6 +154,14 @@ class TradeCapture(Desk):
         order: list[Field] = [(37, report.order_id), (11, report.cl_ord_id)]
         account: list[Field] = [(1, report.account), *commission(report)]
         return order + account if self.peer.is_fix44 else account + order
+
+
+def _matches(report: ExecutionReport, period: range, wanted: list[tuple[str, str]]) -> bool:
+    return (
+        report.exec_type in _TRANS_TYPES
+        and report.transact_time.ToNanoseconds() in period
+        and all(str(getattr(report, name)) == value for name, value in wanted)
+    )
 
 
 def _period(request: Message) -> range:

@@ -13,10 +13,11 @@ from exchange.client import ClientError
 from exchange.gateway.translate.money import cash_text
 from exchange.model.event_scan import kinds_of
 from exchange.model.risk_event import CashAdjusted
+from exchange.model.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import NS_PER_S
 from exchange.services.identity.config import AmlConfig, Config
 from exchange.services.identity.schema import ALERTS, TRANSFERS
-from exchange.services.runtime import Context, Page, Position
+from exchange.services.runtime import Context, Page, Position, Shard
 from exchange.services.runtime.consumer import STEP_EVENTS
 from exchange.services.runtime.store import Store
 
@@ -28,22 +29,29 @@ TRANSFERS_MAX = 1000
 
 async def monitor_transfers(ctx: Context[Config], store: Store) -> None:
     """Follow cash events until cancelled. A gap raises an alarm, since sign-in must go on."""
-    position = store.position
+    for shard in ctx.shards[1:]:
+        ctx.spawn(_monitor(ctx, shard, store))
+    await _monitor(ctx, ctx.home, store)
+
+
+async def _monitor(ctx: Context[Config], shard: Shard, store: Store) -> None:
+    number, stored = shard.number, store.positions
+    position = stored[number]
     while True:
-        ctx.stored(position)
+        shard.stored(position)
         try:
-            async for page in ctx.events(position, kinds=CASH, linger_ms=LINGER_MS):
-                if page.batches or page.position.seq >= store.position.seq + STEP_EVENTS:
+            async for page in shard.events(position, kinds=CASH, linger_ms=LINGER_MS):
+                if page.batches or page.position.seq >= stored[number].seq + STEP_EVENTS:
                     await store.write(
-                        partial(_record, ctx.config.aml, page), position=page.position
+                        partial(_record, ctx.config.aml, page), position={number: page.position}
                     )
         except ClientError as error:
-            status = await ctx.client.status()
-            is_pruned = store.position.seq + 1 < status.first_seq
+            status = await shard.client.status()
+            is_pruned = stored[number].seq + 1 < status.first_seq
             position = Position(status.first_seq - 1 if is_pruned else status.last_seq)
-            if store.position.seq:
+            if stored[number].seq:
                 ctx.alarm("gap", f"AML monitoring skipped to event {position.seq}: {error.message}")
-            await store.write(lambda _: None, position=position)
+            await store.write(lambda _: None, position={number: position})
 
 
 def finding(rules: AmlConfig, threshold: Decimal, amounts: Sequence[Decimal]) -> tuple[str, str]:
@@ -63,12 +71,13 @@ def finding(rules: AmlConfig, threshold: Decimal, amounts: Sequence[Decimal]) ->
 
 def _record(rules: AmlConfig, page: Page, db: sa.Connection) -> None:
     thresholds = {asset.upper(): amount for asset, amount in rules.thresholds.items()}
+    ignored = {SHARD_OPERATOR, *rules.ignore_operators}
     for batch in page.batches:
         now = batch.head.ts_ns
         since = now - rules.window_hours * 3600 * NS_PER_S
         db.execute(TRANSFERS.delete().where(TRANSFERS.c.ts_ns < since))
         for seq, _, event in batch.of_kinds(CASH):
-            if not isinstance(event, CashAdjusted) or event.operator in rules.ignore_operators:
+            if not isinstance(event, CashAdjusted) or event.operator in ignored:
                 continue
             asset = event.currency
             if asset not in thresholds:

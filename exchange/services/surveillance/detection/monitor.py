@@ -108,8 +108,23 @@ class Monitor:
         """Take over reference data, to start in the middle of the log."""
         for instrument in directory.instruments():
             self._list(instrument)
-        self.state.owners = {key: one.value for key, one in directory.records.items(OWNERS)}
-        self._groups = None
+        self.relate(directory)
+
+    def relate(self, directory: Directory) -> None:
+        """Take over the list of related accounts."""
+        owners = {key: one.value for key, one in directory.records.items(OWNERS)}
+        if owners != self.state.owners:
+            self.state.owners, self._groups = owners, None
+
+    def inherit(self, instrument_id: int, source: Market) -> None:
+        """Begin a new instrument with the baselines that it has on another shard."""
+        if instrument_id not in self.state.markets:
+            market = Market(instrument_id, order_count=source.order_count, log_size=source.log_size)
+            for owner, one in source.traders.items():
+                market.traders[owner] = Trader(
+                    owner, one.active_ns, usual_cancels=one.usual_cancels, baseline=[*one.baseline]
+                )
+            self.state.markets[instrument_id] = market
 
     def save(self) -> bytes:
         """The state, for the constructor."""

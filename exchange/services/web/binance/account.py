@@ -84,8 +84,9 @@ async def trade_fees(call: Call, params: Symbols) -> list[Json]:
 async def my_trades(call: Call, params: MyTrades) -> list[Json]:
     """Fills as they stand: corrected ones amended, busted ones left out."""
     market, own = await call.markets.get(params.symbol), account_of(call)
-    status = await call.ctx.client.status()
-    history = FillHistory(call.ctx.client, call.member(), status.first_seq, status.last_seq)
+    client = call.ctx.shard_of(market.symbol).client
+    status = await client.status()
+    history = FillHistory(client, call.member(), status.first_seq, status.last_seq)
     latest: dict[tuple[int, int], ExecutionReport] = {}
     found: list[Json] = []
     while history.can_continue and (params.has_start or len(found) < params.limit):

@@ -7,12 +7,14 @@ from functools import partial
 from exchange.client.messages import ExecutionReport
 from exchange.model.enums import ExecType
 from exchange.services.runtime import Permission
+from exchange.services.runtime.shard import while_up
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Json, endpoint, now_ms
 from exchange.services.web.binance.streams import Updates, new_events
 from exchange.services.web.decoding import Name, Params
 from exchange.services.web.gateway import Call
+from exchange.services.web.market import venue_reports
 from exchange.services.web.market.account_views import new_reports
 from exchange.services.web.market.units import Market
 from exchange.services.web.streaming.topic import Source, Topic, Update
@@ -86,12 +88,12 @@ async def _events(call: Call, topic: Topic) -> Updates:
     async with topic.client.executions(topic.next_seq, member=member) as stream:
         rows = await stream.next_batch()
         while True:
-            reports = _with_terms(new_reports(rows, account))
+            reports = [
+                venue_reports.make_unique(call.ctx, row)
+                for row in _with_terms(new_reports(rows, account))
+            ]
             events = [_execution(await call.markets.get(row.symbol), row) for row in reports]
-            (portfolio,) = await topic.client.portfolios(member, account)
-            now = {asset: {"a": asset, "f": "0", "l": "0"} for asset in known}
-            for row in await shapes.balances(call.markets, portfolio):
-                now[row["asset"]] = shapes.abbreviated(row, "a=asset f=free l=locked")
+            now = await _balances(call, topic, known)
             if changed := [row for asset, row in now.items() if known.get(asset) != row]:
                 events.append(
                     {"e": "outboundAccountPosition", "E": now_ms(), "u": now_ms(), "B": changed}
@@ -99,6 +101,19 @@ async def _events(call: Call, topic: Topic) -> Updates:
             known = now
             yield Update(events, stream.next_seq - 1)
             rows = await within(stream, BALANCE_POLL_S)
+
+
+async def _balances(call: Call, topic: Topic, known: dict[str, Json]) -> dict[str, Json]:
+    """The known ones while a shard is down, so that the reports of the others go on."""
+    found = await while_up(
+        call.ctx.shards, topic.client.portfolios(call.member(), account_of(call))
+    )
+    if found is None:
+        return known
+    now = {asset: {"a": asset, "f": "0", "l": "0"} for asset in known}
+    for row in await shapes.balances(call.markets, found[0]):
+        now[row["asset"]] = shapes.abbreviated(row, "a=asset f=free l=locked")
+    return now
 
 
 def _with_terms(reports: list[ExecutionReport]) -> list[ExecutionReport]:

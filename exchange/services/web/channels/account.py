@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Annotated
 
+import msgspec
+
+from exchange.client.decimals import INT64_MAX
 from exchange.client.messages import ExecutionReport
 from exchange.model.enums import ExecType
 from exchange.model.reject import RejectReason
@@ -11,11 +15,15 @@ from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Id, Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import account_views as views
+from exchange.services.web.market import venue_reports
+from exchange.services.web.problems import invalid
 from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import batches
 
 REVALUE_S = 0.5
+Position = Annotated[str, msgspec.Meta(pattern="^[1-9][0-9]{0,999}$")]
+"""On a sharded venue it exceeds 64 bits."""
 
 
 class Owner(Params, frozen=True):
@@ -28,7 +36,7 @@ class Owner(Params, frozen=True):
 class ExecutionParams(Owner, frozen=True):
     """Where to resume."""
 
-    from_seq: Id | None = None
+    from_seq: Id | Position | None = None
 
 
 class Execution(View):
@@ -48,8 +56,10 @@ async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updat
     """Every execution report, once and in order."""
     member, account = call.member(params.member), call.account(params.account)
     if account:
-        await topic.client.positions(member=member, account=account)  # refuses an unknown account
-    start = topic.next_seq or params.from_seq or 0
+        await call.require_account(member, account)
+    start = topic.next_seq or int(params.from_seq or 0)
+    if start > INT64_MAX and not call.ctx.is_sharded:
+        raise invalid("fromSeq", f"must be at most {INT64_MAX}")
     async with topic.client.executions(start, member=member) as stream:
         async for rows in batches(stream):
             data = [await _execution(call, report) for report in views.new_reports(rows, account)]
@@ -58,6 +68,7 @@ async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updat
 
 
 async def _execution(call: Call, report: ExecutionReport) -> Execution:
+    report = venue_reports.make_unique(call.ctx, report)
     kind = ExecType(report.exec_type).name
     execution = Execution(str(report.exec_id), kind, report.cl_ord_id, detail=report.text)
     if report.reject_reason:
@@ -75,6 +86,7 @@ async def portfolio(call: Call, params: Owner, topic: Topic) -> Updates:
     member, account = call.member(params.member), call.account(params.account)
     before = None
     while True:
+        call.require_all_shards()
         rows = await topic.client.portfolios(member, account)
         if rows != before:
             yield Update([await views.portfolio_view(call.markets, row) for row in rows])

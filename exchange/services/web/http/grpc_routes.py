@@ -11,6 +11,7 @@ from google.protobuf import json_format, message_factory
 from google.protobuf.descriptor import FieldDescriptor
 
 from exchange.client import new_id
+from exchange.client.shard_services import PER_SHARD
 from exchange.gateway.access.rpc_rules import permission_of
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import BODY_METHODS, ROUTES, Route
@@ -35,6 +36,9 @@ def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str
     key_field = "requestId" if "requestId" in known else ""
 
     async def answer(call: Call, fields: dict[str, Any]) -> object:
+        client = call.client
+        if service in PER_SHARD and (shard := fields.pop("shard", "")):
+            client = call.client_on(call.shard(str(shard)))
         if method not in BODY_METHODS:
             fields = {name: _from_query(known.get(name), text) for name, text in fields.items()}
         document = _for_message(target.input_type, msgspec.to_builtins(fields))
@@ -44,13 +48,14 @@ def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str
             raise Problem(400, "INVALID_FIELD", str(error)) from None
         if key_field and not request.request_id:
             request.request_id = new_id()
-        api = await call.client.service(service, stub) if service else call.client.api(stub)
+        api = await client.service(service, stub) if service else client.api(stub)
         response = await getattr(api, rpc)(request)
         document = json_format.MessageToDict(response, always_print_fields_with_no_presence=True)
         document.pop("header", None)
         return document
 
-    names = (rpc, f"The gRPC method {owner}.{rpc}.")
+    choice = " On a sharded venue, `shard` names one." if service in PER_SHARD else ""
+    names = (rpc, f"The gRPC method {owner}.{rpc}.{choice}")
     types = (target.input_type, target.output_type)
     ROUTES.append(Route(method, path, permission, *names, *types, answer, key_field=key_field))
 

@@ -9,7 +9,7 @@ from collections import deque
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import GetStatusResponse
-from exchange.services.runtime import Context
+from exchange.services.runtime import Context, Shard
 from exchange.services.web.config import Config
 from exchange.services.web.decoding import View
 
@@ -28,15 +28,17 @@ class Sample(View):
     round_trip_ms: float
     order_p50_ms: float | None
     order_p99_ms: float | None
+    shard: str
 
 
 class Monitor:
-    """Asks every node for its status, at most once per FRESH_S however many clients want it."""
+    """Asks a shard's nodes for their status, at most once per FRESH_S however many want it."""
 
-    def __init__(self, ctx: Context[Config]) -> None:
+    def __init__(self, ctx: Context[Config], shard: Shard) -> None:
+        self._shard = shard.name
         self.samples: deque[Sample] = deque()
         self.order_seconds: deque[float] = deque(maxlen=LATENCIES_KEPT)
-        self._nodes = [ctx.connect(endpoints=[endpoint]) for endpoint in ctx.client.endpoints]
+        self._nodes = [shard.connect(endpoints=[endpoint]) for endpoint in shard.client.endpoints]
         for node in self._nodes:
             node.timeout_s = ASK_S
             ctx.cleanup.push_async_callback(node.close)
@@ -90,7 +92,7 @@ class Monitor:
                 _ms(latencies[int(len(latencies) * share)]) if latencies else None
                 for share in (0.5, 0.99)
             )
-            self.samples.append(Sample(time_ms, *rates, _ms(now - started), p50, p99))
+            self.samples.append(Sample(time_ms, *rates, _ms(now - started), p50, p99, self._shard))
             while self.samples[0].time_ms < time_ms - HISTORY_MS:
                 self.samples.popleft()
         self._previous = now, answer

@@ -1,4 +1,4 @@
-"""Send the orders of concurrent requests in batches, over one order session per caller."""
+"""Send concurrent requests' orders in batches, over one order session per caller and shard."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ from exchange.client import ClientError, OrderSession, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.gateway.translate.status import REASONS
 from exchange.model.reject import RejectReason
-from exchange.services.runtime import Context, Permission, Principal, allows
+from exchange.model.shards import shard_number
+from exchange.services.runtime import Context, Permission, Principal, Shard, allows
+from exchange.services.runtime.shard import is_misrouted
 from exchange.services.web.config import Config
 from exchange.services.web.problems import STATUSES, Problem, problem_of
 
@@ -30,7 +32,8 @@ REJECT_STATUSES: dict[int, int] = {
 
 Command = pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder
 Reports = list[pb.ExecutionReport]
-Reply = asyncio.Future[Reports | Problem]
+Reply = asyncio.Future[Reports | Problem | None]
+"""None if the command went to the wrong shard."""
 
 
 def check_accepted(report: pb.ExecutionReport | pb.MassCancelReport) -> None:
@@ -59,35 +62,45 @@ class _Queue:
 class OrderEntry:
     """Order commands of all callers. `observe` receives each command's latency in seconds."""
 
-    def __init__(self, ctx: Context[Config], observe: Callable[[float], None]) -> None:
+    def __init__(self, ctx: Context[Config], observe: Callable[[Shard, float], None]) -> None:
         self._ctx = ctx
         self._observe = observe
-        self._queues: dict[Principal, _Queue] = {}
+        self._queues: dict[tuple[Principal, Shard], _Queue] = {}
 
     async def send(self, principal: Principal, command: Command) -> Reports:
         """The reports of the command's own order, oldest first.
 
         Raises a 4xx Problem only if the command is known to have had no effect.
         """
-        started = time.monotonic()
+        started, shard, reports = time.monotonic(), self._shard(command), None
+        if shard.is_down:
+            raise problem_of(shard.outage())
         if allows(principal, Permission.ORDER_SESSION):
-            reports = await self._batched(principal, command)
-        else:
+            reports = await self._batched(principal, shard, command)
+        if reports is None:
             try:
                 reports = list((await self._ctx.client_for(principal).send(command)).reports)
             except OutcomeUnknownError:
                 raise _unknown(command) from None
-        self._observe(time.monotonic() - started)
+        self._observe(shard, time.monotonic() - started)
         if reports[0].reject_reason and reports[0].reject_reason not in REJECT_STATUSES:
             reports[0].text = await explain_rejection(self._ctx.client_for(principal), reports[0])
         check_accepted(reports[0])
         return [report for report in reports if report.order_id == reports[0].order_id]
 
-    async def _batched(self, principal: Principal, command: Command) -> Reports:
-        queue = self._queues.get(principal)
+    def _shard(self, command: Command) -> Shard:
+        ctx = self._ctx
+        if isinstance(command, pb.NewOrder):
+            return ctx.shard_of(command.symbol)
+        return next((s for s in ctx.shards if s.number == shard_number(command.order_id)), ctx.home)
+
+    async def _batched(
+        self, principal: Principal, shard: Shard, command: Command
+    ) -> Reports | None:
+        queue = self._queues.get((principal, shard))
         if queue is None:
-            queue = self._queues[principal] = _Queue()
-            self._ctx.spawn(self._serve(principal, queue))
+            queue = self._queues[principal, shard] = _Queue()
+            self._ctx.spawn(self._serve(principal, shard, queue))
         if len(queue.waiting) >= WAITING_MAX:
             raise Problem(429, "QUEUE_FULL", f"{WAITING_MAX} orders of this key are waiting")
         loop = asyncio.get_running_loop()
@@ -101,8 +114,8 @@ class OrderEntry:
             raise result
         return result
 
-    async def _serve(self, principal: Principal, queue: _Queue) -> None:
-        async with self._ctx.connect(principal) as client:
+    async def _serve(self, principal: Principal, shard: Shard, queue: _Queue) -> None:
+        async with shard.connect(principal) as client:
             try:
                 while queue.waiting:
                     async with client.order_session() as session:
@@ -111,7 +124,7 @@ class OrderEntry:
                 for _, reply in queue.waiting:
                     _settle(reply, problem_of(error))
             finally:
-                del self._queues[principal]
+                del self._queues[principal, shard]
 
 
 async def _relay(queue: _Queue, session: OrderSession) -> None:
@@ -128,7 +141,9 @@ async def _relay(queue: _Queue, session: OrderSession) -> None:
             queue.waiting.extendleft(reversed(batch))
             return
         for (command, reply), result in zip(batch, results, strict=True):
-            if not result.HasField("fault"):
+            if is_misrouted(result):
+                _settle(reply, None)
+            elif not result.HasField("fault"):
                 _settle(reply, list(result.reports))
             elif session.reconnects != reconnects:  # only the retry is known to be refused
                 _settle(reply, _unknown(command))
@@ -136,7 +151,7 @@ async def _relay(queue: _Queue, session: OrderSession) -> None:
                 _settle(reply, _refusal(result.fault))
 
 
-def _settle(reply: Reply, result: Reports | Problem) -> None:
+def _settle(reply: Reply, result: Reports | Problem | None) -> None:
     if not reply.done():
         reply.set_result(result)
 

@@ -41,6 +41,7 @@ class ReportQuery(Params, frozen=True):
     member: Name = ""
     symbol: Name = ""
     threshold: Name = ""
+    shard: Name = ""
 
 
 class RegulatoryReport(View):
@@ -61,7 +62,8 @@ async def create_report(call: Call, params: ReportQuery) -> RegulatoryReport:
     if params.day:
         request.start_time.seconds = (params.day - date(1970, 1, 1)).days * 86_400
         request.end_time.seconds = request.start_time.seconds + 86_400
-    api, parts = await call.client.service("reporting", ReportingServiceStub), []
+    client = call.client_on(call.shard(params.shard)) if params.shard else call.client
+    api, parts = await client.service("reporting", ReportingServiceStub), []
     async with aclosing(api.CreateReport(request)) as stream:
         async for part in stream:
             parts.append(part)

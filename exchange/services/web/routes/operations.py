@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from decimal import Decimal
 
 from exchange.api.v1 import admin_service_pb2 as admin
@@ -34,6 +35,7 @@ class Node(View):
     applied_index: str
     lag_ms: float
     digest: str
+    shard: str
 
 
 class ServiceHealth(View):
@@ -43,6 +45,7 @@ class ServiceHealth(View):
     state: str
     healthy: bool
     lag_events: int | None
+    shard: str
 
 
 class Alarm(View):
@@ -53,12 +56,13 @@ class Alarm(View):
 
 
 class Cluster(View):
-    """The nodes and services, with up to five minutes of load."""
+    """The nodes and services, with five minutes of load. Unsharded, the only shard is ""."""
 
     nodes: list[Node]
     services: list[ServiceHealth]
     alarms: list[Alarm]
     samples: list[Sample]
+    shards: list[str]
 
 
 class ExposureQuery(Params, frozen=True):
@@ -73,6 +77,7 @@ class Exposure(View):
     member: str
     account: str
     balance: Balance
+    shard: str
 
 
 class Exposures(View):
@@ -82,7 +87,7 @@ class Exposures(View):
     margin_calls: int
 
 
-def _node(row: NodeStatus) -> Node:
+def _node(row: NodeStatus, shard: str) -> Node:
     return Node(
         name=row.name,
         role=row.role,
@@ -94,36 +99,40 @@ def _node(row: NodeStatus) -> Node:
         applied_index=str(row.applied_seq),
         lag_ms=row.lag_ms,
         digest=row.digest,
+        shard=shard,
     )
 
 
 @route("GET", "/operations/cluster", Permission.VENUE_READ)
 async def get_cluster(call: Call) -> Cluster:
     """Get the state of the nodes and services. It is answered without a primary too."""
-    monitor = call.gateway.monitor
-    view = await monitor.view()
-    services = await call.ctx.client.services() if await monitor.is_live() else []
-    nodes = view.nodes
-    unnamed = sorted(view.errors.keys() - {node.endpoint for node in nodes})
-    alarms = [Alarm(endpoint, "does not answer") for endpoint in unnamed]
-    alarms += (Alarm(node.name, text) for node in nodes for text in node.alarms)
-    alarms += (Alarm(row.name, text) for row in services for text in row.alarms)
-    health = [
-        ServiceHealth(
-            row.name, row.state, row.healthy, row.lag_events if row.HasField("seq") else None
-        )
-        for row in services
-    ]
-    return Cluster(list(map(_node, nodes)), health, alarms, list(monitor.samples))
+    cluster = Cluster([], [], [], [], [shard.name for shard in call.ctx.shards])
+    monitors = call.gateway.monitors
+    views = await asyncio.gather(*(monitor.view() for monitor in monitors.values()))
+    for (shard, monitor), view in zip(monitors.items(), views, strict=True):
+        services = await shard.client.services() if view.leading else []
+        nodes, name = view.nodes, shard.name
+        unnamed = sorted(view.errors.keys() - {node.endpoint for node in nodes})
+        alarms = [(endpoint, "does not answer") for endpoint in unnamed]
+        alarms += ((row.name, text) for row in (*nodes, *services) for text in row.alarms)
+        cluster.alarms += (Alarm(f"{name} {source}".lstrip(), text) for source, text in alarms)
+        cluster.nodes += (_node(row, name) for row in nodes)
+        cluster.samples += monitor.samples
+        for row in services:
+            lag = row.lag_events if row.HasField("seq") else None
+            cluster.services.append(ServiceHealth(row.name, row.state, row.healthy, lag, name))
+    return cluster
 
 
 @route("GET", "/operations/exposure", Permission.VENUE_READ)
 async def list_exposures(call: Call, params: ExposureQuery) -> Exposures:
-    """List the accounts with the largest exposure."""
+    """List the accounts with the largest exposure, on each shard that is up."""
     rows = [
-        Exposure(account.member, account.account, balance_view(balance))
+        Exposure(account.member, account.account, balance_view(balance), shard.name)
+        for shard in call.ctx.shards
+        if not shard.is_down
         for member in call.ctx.directory.members()
-        for account in await call.ctx.reader.portfolios(member.name)
+        for account in await shard.reader.portfolios(member.name)
         for balance in account.balances
     ]
     rows.sort(

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from msgspec import UNSET, UnsetType
+
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
 from exchange.client import NotFoundError, cancel_order
+from exchange.gateway.translate.page_token import decode_named_token, encode_page_token
 from exchange.model.enums import Side
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import ClientId, Id, Limit, Name, Params, View, choose
@@ -48,6 +51,7 @@ class OrderPage(View):
 
     orders: list[Order]
     next_page_token: str | None
+    unavailable_shards: list[str] | UnsetType = UNSET
 
 
 class Canceled(View):
@@ -69,8 +73,9 @@ async def place_order(call: Call, params: NewOrder) -> Order:
 
 @route("GET", "/orders", Permission.ACCOUNT_READ)
 async def list_orders(call: Call, params: OrderFilter) -> OrderPage:
-    """List open orders and those of this trading day, oldest first."""
+    """List open orders and those of this trading day, oldest first, shard by shard."""
     member = call.member(params.member)
+    unavailable: list[str] = []
     if params.client_order_id:
         try:
             page = pb.ListOrdersResponse(
@@ -87,11 +92,37 @@ async def list_orders(call: Call, params: OrderFilter) -> OrderPage:
             page_size=params.limit,
             page_token=params.page_token,
         )
-        page = await call.client.api(OrderServiceStub).ListOrders(request)
+        if call.ctx.is_sharded:
+            page = await _across_shards(call, request, unavailable)
+        else:
+            page = await call.client.api(OrderServiceStub).ListOrders(request)
     orders = [
         order_view(await call.markets.get(row.symbol), row) for row in page.orders if row.symbol
     ]
-    return OrderPage(orders, page.next_page_token or None)
+    return OrderPage(orders, page.next_page_token or None, unavailable or UNSET)
+
+
+async def _across_shards(
+    call: Call, request: pb.ListOrdersRequest, unavailable: list[str]
+) -> pb.ListOrdersResponse:
+    first, request.page_token = decode_named_token(request.page_token)
+    shards = [call.ctx.shard_of(request.symbol)] if request.symbol else call.ctx.shards
+    page, size = pb.ListOrdersResponse(), request.page_size
+    for shard in (shard for shard in shards if shard.number >= first):
+        if len(page.orders) == size:
+            page.next_page_token = encode_page_token(shard.number)
+            break
+        request.page_size = size - len(page.orders)
+        part = await shard.if_up(call.client_on(shard).api(OrderServiceStub).ListOrders(request))
+        request.page_token = ""
+        if part is None:
+            unavailable.append(shard.name)
+            continue
+        page.orders.extend(part.orders)
+        if part.next_page_token:
+            page.next_page_token = encode_page_token(shard.number, name=part.next_page_token)
+            break
+    return page
 
 
 @route("DELETE", "/orders", Permission.TRADE)

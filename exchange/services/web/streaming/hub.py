@@ -27,9 +27,9 @@ TOPICS_PER_CONNECTION = 100
 class Hub:
     """Starts a topic for its first subscriber and stops it after its last."""
 
-    def __init__(self, ctx: Context[Config], monitor: Monitor) -> None:
+    def __init__(self, ctx: Context[Config], monitors: list[Monitor]) -> None:
         self._ctx = ctx
-        self._monitor = monitor
+        self._monitors = monitors
         self._peers: dict[Peer, dict[str, Topic]] = {}
         self._watches: dict[Peer, dict[Principal, Callable[[], None]]] = {}
         self._topics: dict[tuple[str, Hashable], Topic] = {}
@@ -160,7 +160,7 @@ class Hub:
 
     async def _beat(self) -> None:
         while await self._has_peers.wait():
-            is_live = await self._monitor.is_live()
+            is_live = any(await asyncio.gather(*(each.is_live() for each in self._monitors)))
             beat = frame(msgspec.json.encode({"type": "heartbeat", "live": is_live}))
             for peer in self._peers:
                 if peer.is_native and not peer.unsent():

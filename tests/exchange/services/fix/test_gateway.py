@@ -16,7 +16,7 @@ from cli.local.ports import free_port
 from cli.security import pki
 from exchange.client import PermissionDeniedError, new_order
 from exchange.client.fix_calls import FixAdmin
-from exchange.services.fix.application import order_entry
+from exchange.services.fix.application import lane
 from exchange.services.fix.protocol import acceptor
 from tests.exchange.services.fix.dialogues import BUY, DIALOGUES, play
 from tests.exchange.services.fix.rig import Trader
@@ -118,7 +118,7 @@ async def test_an_order_waits_out_an_outage_unless_it_is_stale(v, monkeypatch, s
     fix = await trader(v)
     await fix.ask(ORDER + "a", "150=0")
     await v.stop_node()
-    monkeypatch.setattr(order_entry, "STALE_S", stale_s)
+    monkeypatch.setattr(lane, "STALE_S", stale_s)
     fix.send(ORDER + "b")
     await v.restart_node()
     await fix.expect(f"11=b|{outcome}")

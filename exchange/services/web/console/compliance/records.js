@@ -26,3 +26,16 @@ export function download(name, text) {
   Object.assign(document.createElement("a"), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 10_000);
 }
+
+/** The shard whose records a page shows, "" if the venue has none, and the control that picks it. */
+export function useShard() {
+  const { data } = useApi("/me");
+  const [chosen, choose] = useState();
+  const shard = chosen ?? (data && (data.shards?.[0] ?? ""));
+  const control =
+    data?.shards &&
+    html`<select aria-label="Shard" value=${shard} onInput=${({ target }) => choose(target.value)}>
+      ${data.shards.map((name) => html`<option value=${name}>Shard ${name}</option>`)}
+    </select>`;
+  return [shard, control];
+}

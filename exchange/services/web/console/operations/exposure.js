@@ -11,7 +11,7 @@ const marginCall = ({ marginCallDeadline: due }) =>
 
 const COLUMNS = [
   { title: "Member", value: "member" },
-  { title: "Account", value: "account" },
+  { title: "Account", value: ({ account, shard }) => (shard ? `${account} on ${shard}` : account) },
   { title: "Asset", value: "currency" },
   money("Balance", "cash"),
   money("Reserved", "reserved"),

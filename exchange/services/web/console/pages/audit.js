@@ -6,6 +6,7 @@ import {
   SIDE,
   TIME,
   usePages,
+  useShard,
 } from "../compliance/records.js";
 import { api, Form, format, html, Panel, Table, toast, useApi, useState } from "../kit.js";
 
@@ -55,9 +56,14 @@ const SEGMENTS = [
 ];
 
 function Page() {
+  const [shard, control] = useShard();
+  return shard !== undefined && html`<${Trail} key=${shard} shard=${shard} control=${control} />`;
+}
+
+function Trail({ shard, control }) {
   const [query, setQuery] = useState("");
-  const trail = usePages(`/audit/trail?newestFirst=true${query}`);
-  const segments = useApi("/audit/segments");
+  const trail = usePages(`/audit/trail?shard=${shard}&newestFirst=true${query}`);
+  const segments = useApi(`/audit/segments?shard=${shard}`);
   function search(values) {
     const parameter = ([name, value]) =>
       `&${name}=${encodeURIComponent(name.endsWith("Time") ? `${value}:00Z` : value.trim())}`;
@@ -68,10 +74,10 @@ function Page() {
     ? "No match yet. Older searches on."
     : "No record matches.";
   const proofs = html`<span class="player"
-    >${saveButton("Public keys", "/audit/keys", "keys.json")}${saveButton("Signed head", "/audit/head", "head.json")}</span
+    >${saveButton("Public keys", `/audit/keys?shard=${shard}`, "keys.json")}${saveButton("Signed head", `/audit/head?shard=${shard}`, "head.json")}</span
   >`;
   return html`<div class="page compliance">
-    <${Panel} title="Audit trail" wide actions=${trail.buttons} error=${trail.error}>
+    <${Panel} title="Audit trail" wide actions=${[control, trail.buttons]} error=${trail.error}>
       <${Form} fields=${FILTERS} submit="Search" onSubmit=${search} />
       <${Table}
         label="Records"

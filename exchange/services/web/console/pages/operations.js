@@ -9,31 +9,38 @@ const ALARMS = [
 ];
 const health = ({ healthy, state }) =>
   html`<${Badge} tone=${healthy ? "up" : "down"}>${format.words(state)}<//>`;
+const named = (shard, name) => `${shard} ${name}`.trim();
 const SERVICES = [
-  { title: "Service", value: "name" },
+  { title: "Service", value: (row) => named(row.shard, row.name) },
   { title: "Health", value: health },
   { title: "Lag (events)", numeric: true, value: (row) => format.number(row.lagEvents) },
 ];
 
 function Page() {
   const { data, error } = useApi("/operations/cluster", { every: 1000 });
-  function series(name, field) {
-    const samples = data?.samples.filter((sample) => sample[field] !== null) ?? [];
-    return { name, points: samples.map((sample) => [sample.timeMs, sample[field]]) };
-  }
+  const shards = data?.shards ?? [""];
+  const series = (name, field) =>
+    shards.map((shard) => ({
+      name: named(shard, name),
+      points: (data?.samples ?? [])
+        .filter((sample) => sample.shard === shard && sample[field] !== null)
+        .map((sample) => [sample.timeMs, sample[field]]),
+    }));
   const throughput = [
-    series("Events", "eventsPerSecond"),
-    series("Log entries", "entriesPerSecond"),
+    ...series("Events", "eventsPerSecond"),
+    ...series("Log entries", "entriesPerSecond"),
   ];
   const latency = [
-    series("Primary round trip", "roundTripMs"),
-    series("Web orders p50", "orderP50Ms"),
-    series("Web orders p99", "orderP99Ms"),
+    ...series("Primary round trip", "roundTripMs"),
+    ...series("Web orders p50", "orderP50Ms"),
+    ...series("Web orders p99", "orderP99Ms"),
   ];
+  const cluster = (shard) =>
+    html`<${Panel} title=${shard ? `Shard ${shard}` : "Cluster"} name="tall" error=${error}
+      ><${ClusterDiagram} nodes=${data?.nodes.filter((node) => node.shard === shard)}
+    /><//>`;
   return html`<div class="page">
-    <${Panel} title="Cluster" name="tall" error=${error}
-      ><${ClusterDiagram} nodes=${data?.nodes}
-    /><//>
+    ${shards.map(cluster)}
     <${Panel} title="Throughput per second"
       ><${Plot} label="Throughput over time" series=${throughput}
     /><//>

@@ -1,4 +1,4 @@
-import { download, numeric } from "../compliance/records.js";
+import { download, numeric, useShard } from "../compliance/records.js";
 import { api, Form, format, html, Panel, Table, useState } from "../kit.js";
 
 const PREVIEW_LINES = 100;
@@ -46,12 +46,13 @@ function Preview({ report: { fileName, content, records, notes } }) {
 
 function Page() {
   const [report, setReport] = useState();
+  const [shard = "", control] = useShard();
   async function create({ kind, ...filters }) {
     setReport();
-    setReport(await api("GET", `/reports/${kind}?${new URLSearchParams(filters)}`));
+    setReport(await api("GET", `/reports/${kind}?${new URLSearchParams({ ...filters, shard })}`));
   }
   return html`<div class="page compliance">
-    <${Panel} title="Regulatory reports" wide
+    <${Panel} title="Regulatory reports" wide actions=${control}
       ><${Form} fields=${FIELDS} submit="Create" onSubmit=${create}
     /><//>
     ${report && html`<${Preview} report=${report} />`}

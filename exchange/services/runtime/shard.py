@@ -1,0 +1,222 @@
+"""A service's access to one log: the only one, or one shard's."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
+from contextlib import aclosing
+from functools import lru_cache
+from typing import Any, TypeVar
+
+from exchange.api.v1.order_service_pb2 import CommandResult
+from exchange.client import AsyncClient, SeqNotAvailableError, UnavailableError
+from exchange.client.errors import Fault
+from exchange.client.events import EventCursor, Page, Position
+from exchange.engine.port import Engine
+from exchange.feeds.directory import DIRECTORY_KINDS
+from exchange.gateway.access.key_auth import Delegation
+from exchange.gateway.access.principal import Principal
+from exchange.model.event_scan import Kinds
+from exchange.model.shards import WRONG_SHARD, id_base
+from exchange.services.history.backfill import stored_pages
+from exchange.services.runtime.cluster_link import RETRY_S, STANDBY, ClusterLink
+from exchange.services.runtime.consumer import Consumer
+from exchange.services.runtime.reference_data import take_snapshot
+from exchange.services.runtime.shard_logs import Log
+
+T = TypeVar("T")
+
+CLIENTS_CACHED = 4096
+
+
+class Clients:
+    """Clients that carry a service's name and lease.
+
+    Attributes:
+        client: calls the primary with the service's own rights.
+        reader: the same, spread over all data nodes.
+    """
+
+    def __init__(self, service: str, link: ClusterLink, *, routed: bool) -> None:
+        self._service, self._link, self._routed = service, link, routed
+        self._lease: tuple[str, int] | None = None
+        self._clients = lru_cache(CLIENTS_CACHED)(self._client_for)
+        self.client = self._client_for(None)
+        self.reader = link.reader.with_routing(routed=routed).view(Delegation(service).metadata())
+
+    def client_for(self, principal: Principal) -> AsyncClient:
+        """A client on the shared connection with a principal's rights and rate limits."""
+        return self._clients(principal)
+
+    def connect(
+        self,
+        principal: Principal | None = None,
+        *,
+        endpoints: Sequence[str] = (),
+        followers: bool = False,
+    ) -> AsyncClient:
+        """As `client_for`, on a connection of its own for long streams. The caller closes it.
+
+        Without a principal it has the service's rights. It goes to the primary, unless given
+        `endpoints` or `followers`.
+        """
+        client = self._link.connect(endpoints, followers=followers, routed=self._routed)
+        client.metadata = self._clients(principal).metadata
+        return client
+
+    def fence(self, lease: tuple[str, int]) -> None:
+        """Send a lease with every call of `client`, and of clients obtained from now on."""
+        self._lease = lease
+        self.client.metadata = self._client_for(None).metadata
+        self._clients.cache_clear()
+
+    def _client_for(self, principal: Principal | None) -> AsyncClient:
+        delegation = Delegation(self._service, self._lease, principal)
+        return self._link.client.with_routing(routed=self._routed).view(delegation.metadata())
+
+
+class Shard(Clients):
+    """One log. Its clients call this shard alone.
+
+    Attributes:
+        name: "" unless the service covers several shards.
+        number: 0 for the process's own cluster.
+        id_base: added to its event and session numbers, makes them unique in the venue.
+        directory: live, with this shard's own instrument ids.
+    """
+
+    def __init__(
+        self,
+        service: str,
+        log: Log,
+        spawn: Callable[[Coroutine[Any, Any, None]], object],
+        *,
+        is_one_of_many: bool,
+    ) -> None:
+        super().__init__(service, log.link, routed=False)
+        self.name, self.number = log.name if is_one_of_many else "", log.number
+        self.id_base = id_base(log.number)
+        self.directory = log.reference.directory
+        self._reference, self._spawn = log.reference, spawn
+        self._progress: dict[EventCursor, int] = {}
+        self._consumer: Consumer | None = None
+
+    @property
+    def is_down(self) -> bool:
+        """Whether work for other shards should stop waiting for this one. Never if unsharded."""
+        return bool(self.name) and self._link.is_down
+
+    @property
+    def heard_seq(self) -> int:
+        """Its newest event at the last heartbeat; 0 if it has never answered."""
+        return self._link.latest.last_seq
+
+    @property
+    def seq(self) -> int | None:
+        """The last event that the service has processed; None if it follows no stream."""
+        return max(self._progress.values(), default=None)
+
+    def outage(self) -> UnavailableError:
+        """The error for a request that needs this shard while it is down."""
+        message = f"shard {self.name} is unavailable; see `exctl shard list`"
+        return UnavailableError(Fault("UNAVAILABLE", "SHARD_UNAVAILABLE", message))
+
+    async def if_up(self, work: Coroutine[Any, Any, T]) -> T | None:
+        """The result of some work that needs this shard; None as soon as it is down."""
+        return await while_up([self], work)
+
+    async def loaded(self) -> None:
+        """Wait until `directory` is filled, if the shard was down when the process started."""
+        if not self._reference.position.seq and self.name:
+            await self._reference.reach(1)
+
+    async def sync(self) -> None:
+        """Wait until `directory` has caught up with the primary."""
+        await self._reference.sync()
+
+    async def snapshot(self) -> tuple[Engine, Position]:
+        """An engine in the market's current state, and the position to pass to `events`."""
+        engine, position = await take_snapshot(self._link)
+        await self._reference.reach(position.seq)
+        return engine, position
+
+    async def events(
+        self,
+        after: Position | int = 0,
+        *,
+        kinds: Kinds | None = None,
+        linger_ms: int = 0,
+        prefer: str = STANDBY,
+    ) -> AsyncGenerator[Page, None]:
+        """Every batch after a position, once and in order, through failovers and outages.
+
+        Events that the nodes have pruned come from the history service, if it has them.
+
+        Args:
+            after: 0 starts at the first event.
+            kinds: skip batches without an event of these kinds.
+            linger_ms: collect for this long between pages, which saves CPU.
+            prefer: read from a node in this role (primary, standby, dr) if there is one.
+
+        Raises:
+            ClientError: SEQ_NOT_AVAILABLE if pruned, HISTORY_DIVERGED if the log was replaced.
+        """
+        cursor, reference = EventCursor(after, kinds, linger_ms), self._reference
+        self._progress[cursor] = cursor.position.seq
+        try:
+            async with aclosing(self._pages(cursor, kinds, prefer)) as pages:
+                async for page in pages:
+                    for batch in page.batches:
+                        is_ahead = batch.head.last_seq > reference.position.seq
+                        if is_ahead and batch.kinds & DIRECTORY_KINDS.mask:
+                            await reference.reach(batch.head.last_seq)
+                    yield page
+                    self._progress[cursor] = page.position.seq
+        finally:
+            del self._progress[cursor]
+
+    async def _pages(
+        self, cursor: EventCursor, kinds: Kinds | None, prefer: str
+    ) -> AsyncGenerator[Page, None]:
+        while True:
+            try:
+                async with aclosing(self._link.pages(cursor, prefer)) as pages:
+                    async for page in pages:
+                        yield page
+            except SeqNotAvailableError:
+                pruned = cursor.position
+                if self._service != "history":
+                    async with aclosing(stored_pages(self.reader, pruned, kinds)) as pages:
+                        async for page in pages:
+                            cursor.position = page.position
+                            yield page
+                if cursor.position == pruned:
+                    raise
+
+    def stored(self, position: Position | int) -> None:
+        """Report that results up to here are durable. Retention keeps the later events."""
+        if self._consumer is None:
+            self._consumer = Consumer(self._service, self.client, self.directory.records)
+            self._spawn(self._consumer.keep_reporting())
+        self._consumer.seq = position if isinstance(position, int) else position.seq
+
+
+async def while_up(shards: Sequence[Shard], work: Coroutine[Any, Any, T]) -> T | None:
+    """The result of some work that needs these shards; None as soon as one is down."""
+    if not shards[0].name:
+        return await work
+    if any(shard.is_down for shard in shards):
+        work.close()
+        return None
+    task = asyncio.create_task(work)
+    try:
+        while not (task.done() or any(shard.is_down for shard in shards)):
+            await asyncio.wait([task], timeout=RETRY_S)
+        return task.result() if task.done() else None
+    finally:
+        task.cancel()
+
+
+def is_misrouted(result: CommandResult) -> bool:
+    """Whether a command had no effect because its symbol is on another shard or in transit."""
+    return result.HasField("fault") and result.fault.reason == WRONG_SHARD

@@ -1,0 +1,266 @@
+"""The services on two shards: ABC trades on s1 and XYZ on s2."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager
+from unittest import mock
+
+import pytest
+
+from cli.local.ports import free_port
+from exchange.api.v1 import identity_service_pb2 as identity
+from exchange.api.v1 import surveillance_service_pb2 as surveillance
+from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
+from exchange.client import kill_target
+from exchange.errors import OperatorFault
+from exchange.services.runtime import cluster_link
+from tests.exchange.services.algos.rig import Algos
+from tests.exchange.services.clearing.rig import Desk, lines
+from tests.exchange.services.fix.rig import Trader
+from tests.exchange.services.surveillance.agents import alerts, play, stage
+from tests.service_rig import eventually, refusal
+from tests.shard_rig import sharded
+from tests.web_rig import _http
+
+pytestmark = pytest.mark.slow
+
+ABC, XYZ = "35=D|55=ABC|54=1|40=2|38=10|44=100|11=", "35=D|55=XYZ|54=1|40=2|38=10|44=25|11="
+
+
+@asynccontextmanager
+async def both(path, *services, each=(), **options):
+    """`each` are the services that run once per shard."""
+    if "fix" in services:
+        options["config"] = {"fix": {"listen": f"127.0.0.1:{free_port()}"}}
+    async with sharded(path, *services, *each, **options) as v:
+        if each:
+            await v.shards["s2"].start_services(*each, config={"data_dir": "services-s2"})
+        yield v
+
+
+async def take_down(v, name, service):
+    v.cleanup.enter_context(mock.patch.object(cluster_link, "DOWN_S", 0))
+    v.cleanup.enter_context(mock.patch.object(cluster_link, "HEARTBEAT_TIMEOUT_S", 60))
+    await v.stop_shard(name)
+    (shard,) = (shard for shard in v.context(service).shards if shard.name == name)
+    await eventually(lambda: shard.is_down)
+
+
+async def bring_up(v, name, service):
+    await v.start_shard(name)
+    await eventually(lambda: not any(shard.is_down for shard in v.context(service).shards))
+
+
+async def trader(v, name="ALICE", *extra):
+    return await Trader(v.endpoints["fix"], await v.api_key("alice"), name).logon(*extra)
+
+
+async def received(fix, count, *tags):
+    """Some tags of the next messages, sorted: shards report independently."""
+    messages = [await fix.expect("35=8") for _ in range(count)]
+    return sorted(" ".join(message[tag] for tag in tags) for message in messages)
+
+
+async def test_one_fix_session_trades_both_shards_and_resumes_each(tmp_path):
+    async with both(tmp_path, "fix") as v:
+        fix, copy, bob = await trader(v), await trader(v, "COPY", (9406, "Y")), v.client("bob")
+        await fix.ask("35=x|320=r|559=4", "55=ABC,BTC-USD,XYZ")
+        await fix.ask(ABC + "a", "150=0")
+        await fix.ask(XYZ + "x", "150=0")
+        await fix.ask(ABC + "x", "150=8|103=6")
+        await fix.ask("35=G|11=y|41=x|55=XYZ|54=1|40=2|38=20|44=25", "150=5|38=20")
+        await fix.ask("35=V|262=m|263=0|264=1|267=1|269=0|146=1|55=XYZ", "35=W|271=20")
+        assert await received(copy, 3, 150, 11) == ["0 a", "0 x", "5 y"]
+        await v.stop("fix")
+        await asyncio.gather(fix.ended(), copy.ended())
+        await bob.submit_order("XYZ", "sell", 1, "25")
+        await bob.submit_order("ABC", "sell", 2, "100")
+        await v.restart("fix")
+        for session, is_copy in ((fix, "N"), (copy, "Y")):
+            await session.logon((9406, is_copy))
+            assert await received(session, 2, 150, 55, 32) == ["F ABC 2", "F XYZ 1"]
+        await fix.ask("35=AD|568=t|569=0", "35=AQ|750=0")
+        assert {(await fix.expect("35=AE"))[55] for _ in range(2)} == {"ABC", "XYZ"}
+        await fix.expect("35=AQ|748=2")
+        fix.send("35=q|11=all|530=7")
+        answers = [await asyncio.wait_for(fix.inbox.get(), 60) for _ in range(3)]
+        assert [one[533] for one in answers if one[35] == "r"] == ["2"]
+        await fix.ask("35=q|11=all|530=7", "35=r|531=0")
+        await fix.expect_nothing_more()
+
+        brief = await trader(v, "BRIEF", (8013, "Y"))
+        await brief.ask(ABC + "b", "150=0")
+        await brief.ask(XYZ + "c", "150=0")
+        brief.connection.transport.abort()
+        assert await received(copy, 6, 150, 11) == ["0 b", "0 c", "4 a", "4 b", "4 c", "4 y"]
+
+
+@pytest.mark.parametrize(
+    ("down", "lost", "kept"), [("s2", XYZ, ABC), ("s1", ABC, XYZ)], ids=["s2", "home"]
+)
+async def test_fix_goes_on_while_a_shard_is_down(tmp_path, down, lost, kept):
+    async with both(tmp_path, "fix") as v:
+        fix = await trader(v)
+        await fix.ask(lost + "before", "150=0")
+        await take_down(v, down, "fix")
+        await fix.logout()
+        await fix.logon()
+        assert f"shard {down} is unavailable" in (await fix.ask(lost + "a", "150=8"))[58]
+        await fix.ask(kept + "b", "150=0")
+        await fix.ask("35=H|11=b|55=@|54=1", "150=I|39=0")
+        assert f"not confirmed by {down}" in (await fix.ask("35=q|11=all|530=7", "35=r|531=0"))[58]
+        await fix.expect("150=4|11=b")
+        await bring_up(v, down, "fix")
+        await fix.ask("35=F|11=c|41=before", "150=4")
+        await fix.expect_nothing_more()
+
+
+async def test_one_web_endpoint_covers_both_shards(tmp_path):
+    config = {"web": {"listen": "127.0.0.1:0", "read_rate": 10_000}}
+    async with both(tmp_path, "web", each=["marketdata", "audit"], config=config, secure=True) as v:
+        v.url = v.endpoints["http"]
+        alice, bob = await _http(v, "alice"), await _http(v, "bob")
+        staff = await _http(v, token="root-token")
+        listed = (await alice.get("/instruments"))["instruments"]
+        assert [row["symbol"] for row in listed] == ["ABC", "BTC-USD", "XYZ"]
+        start = (await alice.get("/trades"))["seq"]
+        for symbol, price in (("XYZ", "25"), ("ABC", "100"), ("XYZ", "26")):
+            await bob.order("SELL", "1", price, symbol=symbol)
+            last = await alice.order("BUY", "2", price, symbol=symbol)
+            if price == "25":
+                await alice.delete(f"/orders/{last['orderId']}")
+        await alice.patch(f"/orders/{last['orderId']}", {"quantity": "5"})
+        assert await paged(alice, "/trades", "trades", "price") == ["26", "100", "25"]
+        assert await paged(alice, "/orders", "orders", "quantity") == ["2", "2", "5"]
+        (portfolio,) = (await alice.get("/portfolio"))["portfolios"]
+        assert [row["cash"] for row in portfolio["balances"]] == ["-151"]
+        (portfolio,) = (await alice.get("/portfolio?shard=s2"))["portfolios"]
+        assert [row["cash"] for row in portfolio["balances"]] == ["-51"]
+        await alice.get("/portfolio?shard=s9", status=400)
+        assert (await alice.get("/market-data/quote/XYZ"))["bidPrice"] == "26"
+        assert len((await alice.get("/market-data/tickers"))["tickers"]) == 3
+        fill = (await alice.get("/trades"))["trades"][0]
+        await staff.get(f"/audit/receipts/{fill['tradeId']}")
+
+        socket, seqs = await alice.socket(), []
+        await socket.subscribe("executions", fromSeq=str(int(start) + 1))
+        while len(seqs) < 8:
+            seqs += [(row["seq"], row["execType"]) for row in (await socket.next())["data"]]
+        assert len(set(seqs)) == 8
+        tickers = await (await alice.socket()).subscribe("tickers")
+        assert len(tickers["data"]) == 3
+
+        await take_down(v, "s2", "web")
+        assert (await alice.order("BUY", "1", "25", symbol="XYZ", status=503))[
+            "code"
+        ] == "SHARD_UNAVAILABLE"
+        await alice.order("BUY", "1", "99", clientOrderId="alive")
+        await socket.next(lambda one: any(row["clientOrderId"] == "alive" for row in one["data"]))
+        assert (await alice.get("/orders"))["unavailableShards"] == ["s2"]
+        cluster = await staff.get("/operations/cluster")
+        assert cluster["shards"] == ["s1", "s2"]
+        assert any("s2 is unavailable" in alarm["text"] for alarm in cluster["alarms"])
+        halt = {"reason": "drill", "requestId": "h"}
+        assert "s2" in (await staff.post("/operations/halt", halt, status=503))["detail"]
+        await bring_up(v, "s2", "web")
+        await staff.post("/operations/halt", halt)
+        assert {row["phase"] for row in (await alice.get("/instruments"))["instruments"]} == {
+            "HALTED"
+        }
+
+
+async def paged(http, path, rows, field):
+    found, token = [], ""
+    while token is not None:
+        page = await http.get(path, params={"limit": 1, "pageToken": token})
+        found += [row[field] for row in page[rows]]
+        token = page["nextPageToken"]
+    return found
+
+
+async def test_clearing_keeps_one_book_of_both_shards(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk = Desk(tmp_path, v.admin, v.client)
+        await desk.cash("alice", "5000")
+        await desk.shares("bob", "XYZ", 30)
+        await desk.shares("bob", "ABC", 10)
+        await desk.configure(hold_unsettled=True)
+        for trade in ("10 XYZ 25", "10 ABC 100", "20 XYZ 26"):
+            await desk.trade(f"alice bob {trade}")
+        trades = await desk.rows("ListClearedTrades", member="alice", page_size=1)
+        assert lines(trades, "symbol qty") == ["XYZ 10", "ABC 10", "XYZ 20"]
+        await v.restart("clearing")
+        await v.admin.bust_trade(trades[0].trade_id, "error")
+        assert sorted(await desk.obligations(member="alice")) == [
+            "alice ABC 10 -1000",
+            "alice XYZ 20 -520",
+        ]
+        await desk.reconcile()
+        for client in (await v.admin.shard_clients()).values():
+            assert (await client.portfolios("bob"))[0].balances[0].withdrawal_hold == "1520"
+        await desk.do("RunSettlement", through_date="2199-01-01")
+        assert await desk.balances("alice", "settled") == {"USD": "3480", "ABC": "10", "XYZ": "20"}
+        assert await desk.lots("alice") == ["ABC 10 1000", "XYZ 20 520"]
+        await desk.reconcile()
+
+        await take_down(v, "s2", "clearing")
+        await desk.trade("bob alice 1 ABC 100")
+        assert await desk.obligations(member="alice") == ["alice ABC -1 100"]
+        await desk.refused("s2 is unavailable", "VerifyClearing")
+        await bring_up(v, "s2", "clearing")
+        await desk.reconcile()
+
+
+async def test_surveillance_has_one_alert_list(tmp_path):
+    async with stage(
+        tmp_path, start=lambda path, *_: both(path, "surveillance", each=["history"])
+    ) as v:
+        for pattern in ("spoofing", "spoofing", "insider_trading", "insider_trading"):
+            await play(v, pattern, 0)
+        assert {await v.admin.shard_of(symbol) for symbol in list(v.truth)[:2]} == {"s1", "s2"}
+        assert {await v.admin.shard_of(symbol) for symbol in list(v.truth)[2:]} == {"s1", "s2"}
+
+        async def found():
+            return {(one.symbol, one.pattern) for one in await alerts(v)} == set(v.truth.items())
+
+        await eventually(found)
+        before = await alerts(v)
+        await v.restart("surveillance")
+        assert await alerts(v) == before
+        for alert in (one for one in before if one.pattern == "spoofing"):
+            assert (await v.api.ReplayAlert(surveillance.ReplayAlertRequest(id=alert.id))).frames
+
+
+async def test_aml_adds_up_deposits_and_kyc_blocks_every_shard(tmp_path):
+    async with both(tmp_path, "identity") as v:
+        s1, s2 = (await v.admin.shard_clients()).values()
+        for client in (s1, s2, s2):
+            await client.adjust_cash("bob", "bob", "USD", "4000", reason="wire")
+        kyc = await v.admin.service("identity", KycServiceStub)
+
+        async def raised():
+            return (await kyc.ListAmlAlerts(identity.ListAmlAlertsRequest())).alerts
+
+        assert [alert.kind for alert in await eventually(raised)] == ["structuring"]
+        await kyc.DecideReview(
+            identity.DecideReviewRequest(member="bob", status="suspended", note="n")
+        )
+        assert (await v.client("bob").submit_order("XYZ", "buy", 1, "25")).is_rejected
+        assert (
+            await refusal(s2.adjust_cash("bob", "bob", "USD", "-1", reason="wire"))
+            == "KYC_REQUIRED"
+        )
+
+
+async def test_a_parent_order_works_on_the_second_shard(tmp_path):
+    async with both(tmp_path, "algos", each=["marketdata"]) as v:
+        alice = Algos(v.client("alice"))
+        await v.client("bob").submit_order("XYZ", "sell", 500, "25")
+        key = await alice.submit("vwap", 100, symbol="XYZ", duration="2h", interval="1h")
+        await alice.until(key, filled_qty="50")
+        await v.restart("algos")
+        await v.admin.engage_kill_switch(kill_target("instrument", symbol="XYZ"), "test")
+        await alice.until(key, state="canceled", note="50 unfilled: a kill switch was engaged")
+        with pytest.raises(OperatorFault, match="algos must run on the home shard"):
+            await v.shards["s2"].start_services("algos", config={"data_dir": "wrong"})
