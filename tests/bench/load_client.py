@@ -253,9 +253,12 @@ def measure(endpoint: str, load: Load) -> None:
     loop = LoadLoop(streams)
     for _ in range(load.runs):
         for stream in streams:
-            stream.load(stream.make(load.messages, load.size), load.size)
-            for other in streams:
-                other.stay()
+            tape = []
+            for _ in range(load.messages):
+                tape += stream.make(1, load.size)
+                for other in streams:
+                    other.stay()
+            stream.load(tape, load.size)
         messages = len(streams) * load.messages
         began, cpu_began = time.perf_counter(), time.process_time()
         if load.per_s:
