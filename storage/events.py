@@ -97,9 +97,13 @@ class LmdbEventStore:
                 self._check_equal(batch, fresh)
         if not fresh:
             return
+        index = self._index_records(fresh)
         with self._env.write() as txn:
             for batch in fresh:
-                self._put(txn, batch)
+                key = u64_key(batch.first_seq)
+                record = self._env.records.seal(DATABASE, key, *encode_batch(batch))
+                txn.put(key, record, append=True, db=self._db)
+            txn.cursor(self._index).putmulti(index)
         self._first_seq, self._last_seq = first, last
 
     def read_from(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
@@ -192,17 +196,15 @@ class LmdbEventStore:
             txn.drop(self._index, delete=False)
             self._first_seq = self._last_seq = 0  # before the commit, as in delete_before
 
-    def _put(self, txn: lmdb.Transaction[bytes], batch: EventBatchRecord) -> None:
-        key = u64_key(batch.first_seq)
-        txn.put(
-            key,
-            self._env.records.seal(DATABASE, key, *encode_batch(batch)),
-            append=True,
-            db=self._db,
-        )
-        for name, value in batch.index:
-            body = encode_index(batch.first_seq, value)
-            txn.put(name, self._env.records.seal(INDEX_DATABASE, name, body), db=self._index)
+    # In key order, so that neighbours are put into a page that is at hand.
+    def _index_records(self, batches: Sequence[EventBatchRecord]) -> list[tuple[bytes, bytes]]:
+        bodies = {
+            name: encode_index(batch.first_seq, value)
+            for batch in batches
+            for name, value in batch.index
+        }
+        seal = self._env.records.seal_short
+        return [(name, seal(INDEX_DATABASE, name, bodies[name])) for name in sorted(bodies)]
 
     def _check_equal(self, batch: EventBatchRecord, fresh: Sequence[EventBatchRecord]) -> None:
         key = u64_key(batch.first_seq)

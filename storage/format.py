@@ -187,6 +187,12 @@ def seal(database: str, key: bytes, *body: bytes) -> bytes:
     return b"".join((_CRC.pack(_sealed_crc(database, key, rest, *body)), rest, *body))
 
 
+def seal_short(database: str, key: bytes, body: bytes) -> bytes:
+    """As `seal`, with fewer calls, for a body that costs little to copy."""
+    rest = _SEALED_REST.pack(SEALED_FORMAT, 0, len(body)) + body
+    return _CRC.pack(crc32c(b"\0".join((database.encode(), key + rest)))) + rest
+
+
 def unseal(database: str, key: bytes, record: bytes, *, file: str, name: str) -> bytes:
     """Check a sealed record and return its body.
 

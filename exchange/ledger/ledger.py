@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from functools import cache
+from functools import cache, partial
+from itertools import groupby
+from operator import itemgetter
 from typing import NamedTuple
 
 from sortedcontainers import SortedDict
@@ -44,6 +46,8 @@ _TELLING = kinds_of(*_TRADES, *_NEWS)
 """Events that the books take in; all others are passed over."""
 
 _unit = cache(Unit)
+_security = cache(partial(Unit, currency=""))
+_FIRST_ITEM, _SECOND_ITEM = itemgetter(0), itemgetter(1)
 
 
 class FreshTrade(NamedTuple):
@@ -125,21 +129,15 @@ class Ledger:
         if not batch.kinds & _TRADING.mask:
             return True
         found = batch.overview.booked
-        if found is None or not self._terms.keys() >= {row[1] for row in found.moved}:
+        if found is None or not self._terms.keys() >= set(map(_SECOND_ITEM, found.moved)):
             return False
         if found.fingerprints:
             self._told.add(found.first_trade_id, found.fingerprints)
         self.transaction_count += found.transactions
         member = Kind.MEMBER
         money: defaultdict[tuple[Kind, int, str], int] = defaultdict(int)
-        for account_id, instrument_id, qty, notional in found.moved:
-            currency, scale, is_future, base_asset, base_scale, _ = self._terms[instrument_id]
-            if base_asset:
-                money[member, account_id, base_asset] += qty * base_scale
-            else:
-                self._add((member, account_id, _unit(instrument_id, "")), qty)
-            if not is_future:
-                money[member, account_id, currency] += notional * scale
+        for account_id, moved in groupby(found.moved, _FIRST_ITEM):
+            self._book_moved(account_id, moved, money)
         for house, rows in ((Kind.FEES, found.paid), (Kind.CLEARING, found.varied)):
             for account_id, currency, amount in rows:
                 money[member, account_id, currency] += amount
@@ -147,6 +145,31 @@ class Ledger:
         for (kind, account_id, currency), amount in money.items():
             self._add((kind, account_id, _unit(0, currency)), amount)
         return True
+
+    # Books an account's securities and adds its money to `money`. A batch has hundreds of rows.
+    def _book_moved(
+        self,
+        account_id: int,
+        moved: Iterable[tuple[int, int, int, int]],
+        money: defaultdict[tuple[Kind, int, str], int],
+    ) -> None:
+        owner, terms = (Kind.MEMBER, account_id), self._terms
+        book = self._books.get(owner) or self._books.setdefault(owner, {})
+        cash: defaultdict[str, int] = defaultdict(int)
+        for _, instrument_id, qty, notional in moved:
+            currency, scale, is_future, base_asset, base_scale, _ = terms[instrument_id]
+            if not is_future:
+                cash[currency] += notional * scale
+            if base_asset:
+                cash[base_asset] += qty * base_scale
+            elif balance := book.get(unit := _security(instrument_id), 0) + qty:
+                book[unit] = balance
+            else:
+                book.pop(unit, None)
+        if not book:
+            del self._books[owner]
+        for currency, amount in cash.items():
+            money[Kind.MEMBER, account_id, currency] += amount
 
     # Later events may be about the trades of this batch too.
     def _tell_fresh(self) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from functools import cached_property
 from typing import NamedTuple
 
 from exchange.model import event_scan
@@ -20,13 +19,18 @@ class EventBatch:
     def __init__(self, raw: bytes) -> None:
         self.raw = raw
         self._kinds: int | None = None
+        # Not `cached_property`, whose lock Python 3.11 shares among all batches and threads.
+        self._head: BatchHead | None = None
+        self._overview: event_scan.Overview | None = None
         self._events: list[EventRecord] | None = None
         self._by_command: dict[int, list[EventRecord]] | None = None
 
-    @cached_property
+    @property
     def head(self) -> BatchHead:
         """Log index, time and sequence numbers."""
-        return decode_batch_head(self.raw)
+        if self._head is None:
+            self._head = decode_batch_head(self.raw)
+        return self._head
 
     @property
     def events(self) -> list[EventRecord]:
@@ -35,12 +39,13 @@ class EventBatch:
             self._events = decode_batch(self.raw)[1]
         return self._events
 
-    @cached_property
+    @property
     def overview(self) -> event_scan.Overview:
         """What the feeds ask of it, told without making events."""
-        found = event_scan.overview(self)
-        self._kinds = found.kinds
-        return found
+        if self._overview is None:
+            self._overview = event_scan.overview(self)
+            self._kinds = self._overview.kinds
+        return self._overview
 
     @property
     def kinds(self) -> int:

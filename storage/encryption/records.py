@@ -9,6 +9,7 @@ from storage.format import (
     decode_log_record,
     encode_log_record,
     seal,
+    seal_short,
     u64_key,
     unseal,
 )
@@ -18,6 +19,7 @@ class PlainRecords:
     """The layouts of `storage.format`."""
 
     seal = staticmethod(seal)
+    seal_short = staticmethod(seal_short)
     unseal = staticmethod(unseal)
     encode_log = staticmethod(encode_log_record)
     decode_log = staticmethod(decode_log_record)
@@ -32,6 +34,8 @@ class EncryptedRecords:
     def seal(self, database: str, key: bytes, *body: bytes) -> bytes:
         """As `storage.format.seal`."""
         return self._cipher.encrypt(b"".join(body), database.encode() + b"\0" + key)
+
+    seal_short = seal
 
     def unseal(self, database: str, key: bytes, record: bytes, *, file: str, name: str) -> bytes:
         """As `storage.format.unseal`."""
