@@ -67,8 +67,12 @@ class OrderServicer(OrderQueries):
         required_message(request, "order")
         if not request.order.flags & OrderFlag.PRICE_SCALED.value:
             refuse_scaled(self._core.directory, request.order.symbol)
-        order = new_order(request.order, member_id, self._core.directory)
-        header, result = await self._carry_out(order, member_id)
+        # The native codec translates faster; Python words what it refuses.
+        raw = pb.OrderSessionRequest(commands=[{"submit": request.order}]).SerializeToString()
+        message = self._codec.decode(raw, member_id, NO_SESSION, self._core.directory)
+        if message.refused:
+            message = _message_of([new_order(request.order, member_id, self._core.directory)])
+        header, (result,) = await self._answer(message, member_id)
         return pb.SubmitOrderResponse(
             header=header, reports=result.reports, omitted_count=result.omitted_count
         )
@@ -116,7 +120,7 @@ class OrderServicer(OrderQueries):
         directory = self._core.directory
         member_id = member_id_of(call.principal, directory)
         commands = mass_quote(request, member_id, directory, self._bounds.commands_max)
-        header, results = await self._carry_out_all(commands, member_id)
+        header, results = await self._answer(_message_of(commands), member_id)
         # Keep the response within a client's message limit; the stream has every report.
         share = QUOTE_REPORTS_MAX // len(results)
         for result in results:
@@ -156,23 +160,23 @@ class OrderServicer(OrderQueries):
     async def _carry_out(
         self, command: OrderEntry, member_id: int
     ) -> tuple[ResponseHeader, pb.CommandResult]:
-        header, (result,) = await self._carry_out_all([command], member_id)
+        header, (result,) = await self._answer(_message_of([command]), member_id)
         return header, result
 
-    async def _carry_out_all(
-        self, commands: list[OrderEntry], member_id: int
+    async def _answer(
+        self, message: SessionMessage, member_id: int
     ) -> tuple[ResponseHeader, list[pb.CommandResult]]:
-        body, count = b"".join(encode_command(one, NO_SESSION) for one in commands), len(commands)
-        outcome = await self._core.submit(body, count, owner=member_id)
-        mass_cancels = frozenset(n for n, one in enumerate(commands) if isinstance(one, MassCancel))
+        outcome = await self._core.submit(message.body, message.record_count, owner=member_id)
         parts = self._codec.encode(
-            SessionMessage(None, list(range(count)), b"", count, [], mass_cancels),
-            outcome,
-            member_id,
-            self._core.directory,
-            bytes_max=RESPONSE_BYTES_MAX,
+            message, outcome, member_id, self._core.directory, bytes_max=RESPONSE_BYTES_MAX
         )
         results = [
             one for part in parts for one in pb.OrderSessionResponse.FromString(part).results
         ]
         return response_header(self._core, outcome.batch.head.log_index), results
+
+
+def _message_of(commands: list[OrderEntry]) -> SessionMessage:
+    body, count = b"".join(encode_command(one, NO_SESSION) for one in commands), len(commands)
+    mass_cancels = frozenset(n for n, one in enumerate(commands) if isinstance(one, MassCancel))
+    return SessionMessage(None, list(range(count)), body, count, [], mass_cancels)

@@ -53,7 +53,7 @@ from exchange.node.market.memory_gate import MemoryGate
 from exchange.node.market.session_ends import SessionEnds
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node.market.snapshot_taker import SnapshotTaker
-from exchange.node.market.unanswered import fail_all, failure_of, nothing
+from exchange.node.market.unanswered import fail_all, failure_of, nothing, success_of
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.committer import Committer, Handover
 from exchange.sequencer.latency import Latencies
@@ -259,12 +259,11 @@ class MarketCore:
     async def submit(self, body: bytes, count: int, *, owner: int = 0) -> Outcome:
         """Put `count` command records into one entry and wait for what becomes of them.
 
-        Raises as `submit_to`. Shielded: a caller that goes away must not cancel what `deliver`
-        will complete.
+        Raises as `submit_to`. The commands take effect even if the caller is cancelled.
         """
         future: asyncio.Future[Outcome] = self._loop.create_future()
-        self.submit_to(body, count, future.set_result, failure_of(future), owner=owner)
-        return await asyncio.shield(future)
+        self.submit_to(body, count, success_of(future), failure_of(future), owner=owner)
+        return await future
 
     def submit_to(
         self,

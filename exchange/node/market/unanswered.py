@@ -13,12 +13,18 @@ from exchange.model.batch import Outcome
 from exchange.sequencer.sequencer import Submission
 
 
+def success_of(future: asyncio.Future[Outcome]) -> Callable[[Outcome], None]:
+    """What gives the waiter of `future` its outcome, unless it has gone away."""
+    return lambda outcome: None if future.cancelled() else future.set_result(outcome)
+
+
 def failure_of(future: asyncio.Future[Outcome]) -> Callable[[ExchangeError], None]:
     """What tells the waiter of `future` that there is no outcome for it."""
 
     def fail(error: ExchangeError) -> None:
-        future.set_exception(error)
-        future.exception()  # a caller that went away does not ask any more
+        if not future.cancelled():
+            future.set_exception(error)
+            future.exception()  # a caller that is about to be cancelled does not ask any more
 
     return fail
 
