@@ -20,7 +20,7 @@ from tests.bench.served_node import MEMBERS
 from tests.bench.venue_bench import INSTRUMENTS, SIZE, set_up_venue
 from tests.released_build import released_serve
 
-TITLE = "Replicated, with risk checks: CPU nanoseconds per order, all nodes"
+TITLE = "Replicated, with risk checks: elapsed nanoseconds per order"
 
 
 def contenders(_options, folder, stack):
@@ -45,7 +45,8 @@ def _measure(cluster, nodes, seeds):
     endpoint, before = asyncio.run(primary_of(cluster)), _cpu_seconds(nodes)
     (run,) = run_load(endpoint, load)
     time.sleep(2 * SETTLE_PERIOD_S)  # the standby and the event index follow later
-    return (_cpu_seconds(nodes) - before) * 1e9 / run.orders, f"{run.rate:,.0f} orders/s"
+    cpu_ns = (_cpu_seconds(nodes) - before) * 1e9 / run.orders
+    return 1e9 / run.rate, f"{run.rate:,.0f} orders/s, CPU of all nodes {cpu_ns:,.0f} ns"
 
 
 def _cpu_seconds(nodes):
