@@ -6,8 +6,24 @@ import asyncio
 
 import pytest
 
-from exchange.client import Client, RefusedError, cancel_order, mass_cancel, new_order
+from cli.local.demo_setup import equity
+from exchange.api.v1.risk_service_pb2 import AccountLimits, FeeSchedule, Restriction
+from exchange.client import (
+    AsyncClient,
+    Client,
+    RefusedError,
+    ShardsUnconfirmedError,
+    UnavailableError,
+    cancel_order,
+    kill_target,
+    mass_cancel,
+    new_order,
+)
+from exchange.config.node_config import OuchConfig
+from exchange.model.enums import ExecType, Phase
 from exchange.model.shards import shard_number
+from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from tests.service_rig import eventually, refusal
 from tests.shard_rig import sharded
 
 pytestmark = pytest.mark.slow
@@ -88,3 +104,167 @@ async def test_the_blocking_client_routes_too(tmp_path):
     async with sharded(tmp_path) as rig:
         ids, live = await asyncio.to_thread(trade, rig.endpoint)
         assert live == [ids[2]]
+
+
+async def test_members_limits_and_keys_hold_on_every_shard(tmp_path):
+    async with sharded(tmp_path, secure=True) as rig:
+        admin, s2 = rig.admin, rig.shards["s2"]
+        await admin.create_member("carol", lei="529900T8BM49AURSDO55")
+        await admin.create_account("alice", "hedge")
+        await admin.update_account("alice", "hedge", "disabled")
+        await admin.set_account_limits("carol", "carol", AccountLimits(max_order_qty=5))
+        await admin.set_fee_schedule(FeeSchedule(taker_ppm=100))
+        await admin.set_fee_schedule(FeeSchedule(symbol="XYZ", taker_ppm=7))
+        await admin.add_restriction(Restriction(member="bob"), "review")
+        assert await s2.admin.list_members() == await admin.list_members()
+        settings = await admin.risk_settings()
+        assert [(row.symbol, row.taker_ppm) for row in settings.fee_schedules] == [
+            ("", 100),
+            ("XYZ", 7),
+        ]
+        assert (await s2.admin.risk_settings()).restrictions == settings.restrictions
+
+        key, secret = await rig.api_key("carol")
+        carol = s2.client(token=f"{key}:{secret}", routed=False)
+        assert [(await carol.submit_order("XYZ", "buy", n, "25")).is_rejected for n in (5, 6)] == [
+            False,
+            True,
+        ]
+        await admin.revoke_api_key(key)
+        assert await refusal(carol.list_orders()) == "INVALID_TOKEN"
+        await admin.remove_restriction(Restriction(member="bob"), "cleared")
+        await admin.set_account_limits("carol", "carol", AccountLimits())
+        assert (await s2.admin.risk_settings()).account_limits == (
+            await admin.risk_settings()
+        ).account_limits
+        assert not (await rig.client("bob").submit_order("XYZ", "buy", 6, "25")).is_rejected
+        assert await refusal(rig.client("bob").add_shard("s3", s2.endpoint)) == "OPERATOR_REQUIRED"
+
+
+@pytest.mark.parametrize(("dead", "live", "symbol"), [("s1", "s2", "XYZ"), ("s2", "s1", "ABC")])
+async def test_the_others_trade_while_a_shard_is_down_and_it_catches_up(
+    tmp_path, dead, live, symbol
+):
+    async with sharded(tmp_path) as rig:
+        everywhere = [shard.endpoint for shard in rig.shards.values()]
+        gone = {"ABC": "XYZ", "XYZ": "ABC"}[symbol]
+        alice = rig.client("alice")
+        await alice.submit_order(gone, "buy", 1, "20", cl_ord_id="rests")
+        await rig.client("bob").submit_order(gone, "buy", 1, "20")
+        async with alice.executions() as reports:
+            await rig.stop_shard(dead)
+            async with AsyncClient(
+                everywhere, member="alice", operator="root", timeout=60
+            ) as fresh:
+                assert (await fresh.submit_order(symbol, "buy", 1, "20", cl_ord_id="live")).order_id
+                assert (await anext(reports)).cl_ord_id == "live"
+                assert not (await fresh.cancel_order("live")).is_rejected
+                fresh.via(dead).timeout_s = 0.1
+                with pytest.raises(UnavailableError, match=f"shard {dead}"):
+                    await fresh.list_orders()
+                with pytest.raises(ShardsUnconfirmedError) as killed:
+                    await fresh.engage_kill_switch(kill_target("member", member="alice"), "test")
+                with pytest.raises(ShardsUnconfirmedError) as halted:
+                    await fresh.halt("test")
+            assert list(killed.value.shards) == list(halted.value.shards) == [dead]
+            assert symbol in halted.value.answer.symbols
+
+            await rig.start_shard(dead)
+            assert [(await anext(reports)).cl_ord_id for _ in range(2)][1] == "rests"
+        admin = rig.operator()
+
+        async def is_halted():
+            return (await admin.get_instrument(gone)).phase == Phase.HALTED
+
+        await eventually(is_halted)
+        assert [row.member for row in await admin.list_orders(live_only=True)] == ["bob"]
+        assert len(await admin.list_kill_switches()) == 1
+        assert {symbol, gone} <= {*(await admin.resume("test", direct=True)).symbols}
+        assert await refusal(admin.resume("again")) == "WRONG_PHASE"
+
+
+async def test_a_shard_gets_the_changes_that_it_missed(tmp_path):
+    async with sharded(tmp_path) as rig:
+        key, secret = await rig.api_key("alice")
+        await rig.stop_shard("s2")
+        await rig.admin.create_member("carol")
+        with pytest.raises(ShardsUnconfirmedError, match="s2"):
+            await rig.admin.revoke_api_key(key)
+        await rig.restart_node()
+        await rig.start_shard("s2")
+        s2 = rig.shards["s2"]
+
+        await eventually(lambda: s2.node.core.directory.member_by_name("carol"))
+        assert (
+            await refusal(s2.client(token=f"{key}:{secret}", routed=False).list_orders())
+            == "INVALID_TOKEN"
+        )
+
+
+async def test_a_halt_of_one_shard_stays_there_and_a_plain_one_spreads(tmp_path):
+    async with sharded(tmp_path) as rig:
+        s1, s2 = (await rig.admin.shard_clients()).values()
+        await s1.halt("only here")
+        await rig.shards["s2"].admin.engage_kill_switch(kill_target("member", member="bob"), "all")
+        await eventually(s1.list_kill_switches)
+        assert (await s2.get_instrument("XYZ")).phase == Phase.CONTINUOUS
+
+
+async def test_a_client_with_a_stale_directory_finds_new_symbols_and_shards(tmp_path):
+    async with sharded(tmp_path) as rig:
+        alice, old = rig.client("alice"), rig.operator()
+        async with alice.order_session() as session:
+            await old.shards()
+            await rig.admin.add_shard("s3", (await rig.start_cluster("s3")).endpoint)
+            for symbol in ("NEW", "NEXT"):
+                await rig.admin.create_instrument(equity(symbol, "10"), shard="s3")
+            assert list((await old.open_session()).symbols) == ["NEW", "NEXT"]
+            (result,) = await session.send([new_order("NEW", "buy", 1, "10")])
+        assert shard_number(result.reports[0].order_id) == 2
+        assert [
+            row.exec_type
+            for row in (await alice.cancel_order(order_id=result.reports[0].order_id)).reports
+        ] == [ExecType.CANCELED]
+
+
+async def test_a_symbol_is_listed_once_and_only_an_empty_cluster_joins(tmp_path):
+    async with sharded(tmp_path) as rig:
+        admin, s2 = rig.admin, rig.shards["s2"]
+        assert (
+            await refusal(admin.create_instrument(equity("XYZ", "1"), shard="s1"))
+            == "SYMBOL_EXISTS"
+        )
+        assert await refusal(s2.admin.create_instrument(equity("ABC", "1"))) == "WRONG_SHARD"
+        assert await refusal(admin.rename_instrument("ABC", "XYZ")) == "SYMBOL_EXISTS"
+        assert (
+            await refusal(admin.create_instrument(equity("Q", "1"), shard="s9")) == "INVALID_FIELD"
+        )
+        await admin.rename_instrument("XYZ", "ZYX")
+        await admin.create_instrument(equity("XYZ", "1"), shard="s1")
+        assert [await rig.operator().shard_of(one) for one in ("XYZ", "ZYX")] == ["s1", "s2"]
+
+        used = await rig.start_cluster("s3")
+        await used.admin.create_member("dave")
+        for endpoint, text in (
+            (used.endpoint, "empty"),
+            (s2.endpoint, "already"),
+            (rig.endpoint, "already"),
+        ):
+            with pytest.raises(RefusedError, match=text):
+                await admin.add_shard("s3", endpoint)
+        assert [row.name for row in await rig.operator().shards()] == ["s1", "s2"]
+
+
+async def test_ouch_names_the_right_shard(tmp_path):
+    async with sharded(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as rig:
+        s2 = rig.shards["s2"]
+        here = await Ouch.connect(await ouch_endpoint(rig.admin), "alice")
+        here.send(enter("a", stock="XYZ", price=25_0000))
+        assert await here.packet() == (b"+", f"XYZ belongs to shard s2 at {s2.endpoint}".encode())
+        assert (await here.next()).reason == "S"
+        there = await Ouch.connect(await ouch_endpoint(s2.admin), "alice")
+        assert (
+            shard_number((await there.ask(enter("a", stock="XYZ", price=25_0000))).reference) == 1
+        )
+        here.close()
+        there.close()
