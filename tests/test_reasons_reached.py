@@ -61,6 +61,9 @@ UNIT_TESTS = {
     R.BELOW_MIN_BLOCK_QTY: "test_dark_rules.py",
     R.DARK_BOOK_NOT_CONTINUOUS: "test_dark_rules.py",
     CancelReason.DARK_BOOK_CLOSED: "test_dark_rules.py",
+    R.SYMBOL_MOVED: "test_symbol_move.py",
+    R.CANNOT_MOVE: "test_symbol_move.py",
+    CancelReason.MOVED: "test_symbol_move.py",
 }
 """Reasons that a unit test of the chapter reaches, and its file."""
 

@@ -121,6 +121,7 @@ class LocalVenue:
         """Returns only if the venue cannot start."""
         from exchange.client import AsyncClient, ClientError
         from exchange.services.mirror.copier import run_mirror
+        from exchange.services.shards.courier import run_courier
 
         while not all(one.endpoints or one.ended is not None for one in self._shards):  # noqa: ASYNC110 - processes tell nobody
             await asyncio.sleep(WATCH_S)
@@ -148,12 +149,15 @@ class LocalVenue:
             known = {one.shard.name: (known | up)[one.shard.name] for one in self._shards}
             mirror = asyncio.create_task(run_mirror(client, self._alarm), name="mirror")
             mirror.add_done_callback(tell_failure)
+            courier = asyncio.create_task(run_courier(client, self._alarm), name="courier")
+            courier.add_done_callback(tell_failure)
             try:
                 await self._announce(known, stopped, demo_seed, bare=bare)
                 await mirror
             finally:
                 mirror.cancel()
-                await asyncio.wait([mirror])
+                courier.cancel()
+                await asyncio.wait([mirror, courier])
 
     async def _announce(
         self, shards: dict[str, str], stopped: list[str], demo_seed: int | None, *, bare: bool

@@ -13,8 +13,8 @@ from exchange.client.ledger_calls import LedgerCalls
 from exchange.client.market_data_calls import MarketDataCalls
 from exchange.client.product_calls import ProductCalls
 from exchange.client.quote_calls import QuoteCalls
-from exchange.client.record_calls import RecordCalls
 from exchange.client.risk_calls import RiskCalls
+from exchange.client.shard_transfer_calls import ShardTransferCalls
 
 
 class AsyncClient(
@@ -25,7 +25,7 @@ class AsyncClient(
     RiskCalls,
     DarkCalls,
     AssetCalls,
-    RecordCalls,
+    ShardTransferCalls,
     LedgerCalls,
     ClusterCalls,
     ProductCalls,

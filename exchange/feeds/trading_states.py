@@ -88,7 +88,7 @@ class TradingStates:
                 )
                 self._reopenings[instrument_id] = view.reopen_ts_ns
             self._states[instrument_id] = state
-            if listed.instrument.status == InstrumentStatus.RETIRED:
+            if listed.instrument.status != InstrumentStatus.ACTIVE:
                 self._retired.add(instrument_id)
 
     def restore(self, states: list[TradingState]) -> None:
@@ -145,7 +145,8 @@ class TradingStates:
             case TradingDayChanged():
                 return [state._replace(is_barred=False) for state in self._states.values()]
             case InstrumentChanged(instrument=instrument):
-                if instrument.status == InstrumentStatus.RETIRED:
+                self._retired.discard(instrument.instrument_id)
+                if instrument.status != InstrumentStatus.ACTIVE:
                     self._retired.add(instrument.instrument_id)
                 return [self.of(instrument.instrument_id)]
             case _:

@@ -35,6 +35,7 @@ from exchange.api.v1 import (
     risk_service_pb2,
     runtime_service_pb2,
     shard_service_pb2,
+    shard_transfer_service_pb2,
 )
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig
@@ -72,6 +73,7 @@ from exchange.gateway.services.reference_data_servicer import ReferenceDataServi
 from exchange.gateway.services.risk_servicer import RiskServicer
 from exchange.gateway.services.runtime_servicer import RuntimeServicer
 from exchange.gateway.services.shard_servicer import ShardServicer
+from exchange.gateway.services.shard_transfer_servicer import ShardTransferServicer
 from exchange.gateway.session.codec_choice import build_codec
 from exchange.gateway.session.order_codec import NATIVE, OrderCodec
 from exchange.gateway.shutdown import Shutdown
@@ -121,6 +123,7 @@ MARKET_MODULES: tuple[Any, ...] = (
     latency_service_pb2,
     ledger_service_pb2,
     shard_service_pb2,
+    shard_transfer_service_pb2,
 )
 
 
@@ -358,6 +361,7 @@ def _market_services(
     references = ReferenceDataServicer(core)
     admin, stages = AdminServicer(core), LatencyServicer(core)
     dark = DarkServicer(core, heartbeat_s=heartbeat_s)
+    transfers = _service(shard_transfer_service_pb2, "ShardTransferService")
     return (
         Bound(_service(order_service_pb2, "OrderService"), orders, trading),
         Bound(_service(market_data_service_pb2, "MarketDataService"), market_data, reading),
@@ -367,6 +371,7 @@ def _market_services(
         Bound(_service(dark_service_pb2, "DarkService"), dark, reading),
         Bound(_service(asset_service_pb2, "AssetService"), AssetServicer(core), trading),
         Bound(_service(record_service_pb2, "RecordService"), RecordServicer(core), trading),
+        Bound(transfers, ShardTransferServicer(core), trading),
         Bound(_service(ledger_service_pb2, "LedgerService"), LedgerServicer(core), reading),
         Bound(_service(latency_service_pb2, "LatencyService"), stages, trading, for_operators=True),
     )

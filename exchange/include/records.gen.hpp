@@ -25,6 +25,10 @@ inline constexpr uint32_t kRecordBytesMax = 268435456;
 inline constexpr uint32_t kLegsMax = 500;
 inline constexpr uint32_t kIdBits = 48;
 inline constexpr uint32_t kShardsMax = 32;
+inline constexpr uint32_t kSessionBits = 26;
+inline constexpr uint32_t kMovedOrdersMax = 500000;
+inline constexpr uint32_t kMovedIdsMax = 500000;
+inline constexpr uint32_t kValueBytesMax = 16384;
 inline constexpr uint64_t kLateNamesNs = 60000000000ull;
 inline constexpr uint64_t kLateRequestsNs = 86400000000000ull;
 
@@ -78,9 +82,9 @@ enum : int { EQUITY_ = 1, BOND_ = 2, FUTURE_ = 3, OPTION_ = 4, CRYPTO_ = 5 };
 constexpr bool is_AssetClass(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace InstrumentStatus {
-enum : int { ACTIVE_ = 1, RETIRED_ = 2 };
+enum : int { ACTIVE_ = 1, RETIRED_ = 2, MOVED_ = 3 };
 }
-constexpr bool is_InstrumentStatus(int64_t v) { return v == 1 || v == 2; }
+constexpr bool is_InstrumentStatus(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace Standing {
 enum : int { ACTIVE_ = 1, DISABLED_ = 2 };
@@ -108,9 +112,9 @@ enum : int { CLOSING_AUCTION_ = 1, LAST_TRADE_ = 2, REFERENCE_ = 3 };
 constexpr bool is_ClosingPriceSource(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CancelReason {
-enum : int { REQUESTED_ = 1, MASS_CANCEL_ = 2, UNFILLED_REMAINDER_ = 3, FOK_NOT_FILLABLE_ = 4, SELF_TRADE_PREVENTION_ = 5, CANCEL_ON_TRADING_HALT_ = 6, KILL_SWITCH_ = 7, CANCEL_ON_DISCONNECT_ = 8, REPLACED_TO_CUM_QTY_ = 9, CANCELED_BY_OPERATOR_ = 10, INSTRUMENT_RETIRED_ = 11, END_OF_DAY_ = 12, GOOD_TILL_DATE_ = 13, LINKED_ORDER_EXECUTED_ = 14, MIN_QTY_NOT_FILLABLE_ = 15, PEG_REPRICED_ = 16, POST_ONLY_REPRICED_ = 17, REDUCE_ONLY_POSITION_ = 18, POST_ONLY_WOULD_TAKE_ = 19, AUCTION_UNEXECUTED_ = 20, AUCTION_PRICED_ = 21, BAND_REPRICED_ = 22, FORCED_LIQUIDATION_ = 25, EMERGENCY_CLOSE_ = 26, DARK_BOOK_CLOSED_ = 30, CORPORATE_ACTION_ = 31, INSTRUMENT_EXPIRED_ = 40, TICK_SIZE_CHANGED_ = 41, BRACKET_ = 42, QUOTE_REPLACED_ = 43, QUOTE_PROTECTION_ = 44 };
+enum : int { REQUESTED_ = 1, MASS_CANCEL_ = 2, UNFILLED_REMAINDER_ = 3, FOK_NOT_FILLABLE_ = 4, SELF_TRADE_PREVENTION_ = 5, CANCEL_ON_TRADING_HALT_ = 6, KILL_SWITCH_ = 7, CANCEL_ON_DISCONNECT_ = 8, REPLACED_TO_CUM_QTY_ = 9, CANCELED_BY_OPERATOR_ = 10, INSTRUMENT_RETIRED_ = 11, END_OF_DAY_ = 12, GOOD_TILL_DATE_ = 13, LINKED_ORDER_EXECUTED_ = 14, MIN_QTY_NOT_FILLABLE_ = 15, PEG_REPRICED_ = 16, POST_ONLY_REPRICED_ = 17, REDUCE_ONLY_POSITION_ = 18, POST_ONLY_WOULD_TAKE_ = 19, AUCTION_UNEXECUTED_ = 20, AUCTION_PRICED_ = 21, BAND_REPRICED_ = 22, FORCED_LIQUIDATION_ = 25, EMERGENCY_CLOSE_ = 26, DARK_BOOK_CLOSED_ = 30, CORPORATE_ACTION_ = 31, INSTRUMENT_EXPIRED_ = 40, TICK_SIZE_CHANGED_ = 41, BRACKET_ = 42, QUOTE_REPLACED_ = 43, QUOTE_PROTECTION_ = 44, MOVED_ = 45 };
 }
-constexpr bool is_CancelReason(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 15 || v == 16 || v == 17 || v == 18 || v == 19 || v == 20 || v == 21 || v == 22 || v == 25 || v == 26 || v == 30 || v == 31 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44; }
+constexpr bool is_CancelReason(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 15 || v == 16 || v == 17 || v == 18 || v == 19 || v == 20 || v == 21 || v == 22 || v == 25 || v == 26 || v == 30 || v == 31 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45; }
 
 namespace Allocation {
 enum : int { PRICE_TIME_ = 1, PRO_RATA_ = 2 };
@@ -138,9 +142,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -162,9 +166,9 @@ enum : int { CALLED_ = 1, MET_ = 2, LIQUIDATED_ = 3 };
 constexpr bool is_MarginCallStatus(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, EXPORT_SYMBOL_ = 112, IMPORT_SYMBOL_ = 113, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 110 || v == 111 || v == 90 || v == 91 || v == 92 || v == 93; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 110 || v == 111 || v == 112 || v == 113 || v == 90 || v == 91 || v == 92 || v == 93; }
 
 namespace EventKind {
 enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, QUOTE_PROTECTION_CHANGED_ = 102, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
@@ -2306,6 +2310,65 @@ inline bool get(In& in, MoveFunds& r) {
   return true;
 }
 
+struct ExportSymbol {
+  uint32_t instrument_id{};
+  uint8_t cancel_session_orders{};
+  PutRecord write{};
+  std::string_view parcel{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  std::string_view reason{};
+  bool operator==(const ExportSymbol&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const ExportSymbol& r) {
+  out.u32(r.instrument_id);
+  out.u8(r.cancel_session_orders);
+  put(out, r.write);
+  out.str(r.parcel);
+  out.str(r.request_id);
+  out.str(r.operator_);
+  out.str(r.reason);
+}
+inline bool get(In& in, ExportSymbol& r) {
+  if (!in.need(5, "ExportSymbol")) return false;
+  r.instrument_id = load<uint32_t>(in.at());
+  r.cancel_session_orders = load<uint8_t>(in.at() + 4);
+  in.skip(5);
+  if (!get(in, r.write)) return false;
+  if (!in.str(r.parcel, 36, true, "parcel")) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str(r.reason, 200, false, "reason")) return false;
+  return true;
+}
+
+struct ImportSymbol {
+  PutRecord write{};
+  std::string_view parcel{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  std::string_view reason{};
+  bool operator==(const ImportSymbol&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const ImportSymbol& r) {
+  put(out, r.write);
+  out.str(r.parcel);
+  out.str(r.request_id);
+  out.str(r.operator_);
+  out.str(r.reason);
+}
+inline bool get(In& in, ImportSymbol& r) {
+  if (!in.need(0, "ImportSymbol")) return false;
+  if (!get(in, r.write)) return false;
+  if (!in.str(r.parcel, 36, true, "parcel")) return false;
+  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str(r.reason, 200, false, "reason")) return false;
+  return true;
+}
+
 struct Accepted {
   OrderState order{};
   bool operator==(const Accepted&) const = default;
@@ -3769,13 +3832,28 @@ struct Requeued {
   uint32_t instrument_id{};
   uint64_t order_id{};
   uint8_t is_parked{};
+  int64_t shown_qty{};
+  [[gnu::always_inline]] bool is_extended() const { return shown_qty != int64_t{}; }
   bool operator==(const Requeued&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const Requeued& r) {
+  out.i64(r.shown_qty);
+}
+inline bool get_extension(In& in, Requeued& r) {
+  if (!in.need(8, "Requeued")) return false;
+  r.shown_qty = load<int64_t>(in.at());
+  in.skip(8);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const Requeued& r) {
   out.u32(r.instrument_id);
   out.u64(r.order_id);
   out.u8(r.is_parked);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
 }
 inline bool get(In& in, Requeued& r) {
   if (!in.need(13, "Requeued")) return false;
@@ -3783,6 +3861,8 @@ inline bool get(In& in, Requeued& r) {
   r.order_id = load<uint64_t>(in.at() + 4);
   r.is_parked = load<uint8_t>(in.at() + 12);
   in.skip(13);
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Requeued"));
   return true;
 }
 
@@ -5120,6 +5200,173 @@ inline bool get(In& in, Usage& r) {
   return true;
 }
 
+struct MovedSymbol {
+  uint64_t exported_ns{};
+  uint8_t phase{};
+  uint8_t halted_from{};
+  uint8_t holds{};
+  uint8_t is_barred{};
+  uint8_t levels_tripped{};
+  uint8_t has_traded{};
+  int64_t auction_close{};
+  int64_t dynamic_base{};
+  int64_t last_price{};
+  int64_t last_qty{};
+  int64_t peg_bid{};
+  int64_t peg_ask{};
+  int64_t adv_qty{};
+  TradingRules rules{};
+  DarkRules dark_rules{};
+  Instrument instrument{};
+  bool operator==(const MovedSymbol&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const MovedSymbol& r) {
+  out.u64(r.exported_ns);
+  out.u8(r.phase);
+  out.u8(r.halted_from);
+  out.u8(r.holds);
+  out.u8(r.is_barred);
+  out.u8(r.levels_tripped);
+  out.u8(r.has_traded);
+  out.i64(r.auction_close);
+  out.i64(r.dynamic_base);
+  out.i64(r.last_price);
+  out.i64(r.last_qty);
+  out.i64(r.peg_bid);
+  out.i64(r.peg_ask);
+  out.i64(r.adv_qty);
+  put(out, r.rules);
+  put(out, r.dark_rules);
+  put(out, r.instrument);
+}
+inline bool get(In& in, MovedSymbol& r) {
+  if (!in.need(70, "MovedSymbol")) return false;
+  r.exported_ns = load<uint64_t>(in.at());
+  r.phase = load<uint8_t>(in.at() + 8);
+  r.halted_from = load<uint8_t>(in.at() + 9);
+  r.holds = load<uint8_t>(in.at() + 10);
+  r.is_barred = load<uint8_t>(in.at() + 11);
+  r.levels_tripped = load<uint8_t>(in.at() + 12);
+  r.has_traded = load<uint8_t>(in.at() + 13);
+  r.auction_close = load<int64_t>(in.at() + 14);
+  r.dynamic_base = load<int64_t>(in.at() + 22);
+  r.last_price = load<int64_t>(in.at() + 30);
+  r.last_qty = load<int64_t>(in.at() + 38);
+  r.peg_bid = load<int64_t>(in.at() + 46);
+  r.peg_ask = load<int64_t>(in.at() + 54);
+  r.adv_qty = load<int64_t>(in.at() + 62);
+  in.skip(70);
+  if (!get(in, r.rules)) return false;
+  if (!get(in, r.dark_rules)) return false;
+  if (!get(in, r.instrument)) return false;
+  return true;
+}
+
+struct MovedAccount {
+  uint32_t account_id{};
+  uint32_t member_id{};
+  int64_t qty{};
+  Int256 cost{};
+  Int256 realised{};
+  Int256 opened_qty{};
+  Int256 cash{};
+  Int256 base{};
+  bool operator==(const MovedAccount&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const MovedAccount& r) {
+  out.u32(r.account_id);
+  out.u32(r.member_id);
+  out.i64(r.qty);
+  out.i256(r.cost);
+  out.i256(r.realised);
+  out.i256(r.opened_qty);
+  out.i256(r.cash);
+  out.i256(r.base);
+}
+inline bool get(In& in, MovedAccount& r) {
+  if (!in.need(176, "MovedAccount")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.member_id = load<uint32_t>(in.at() + 4);
+  r.qty = load<int64_t>(in.at() + 8);
+  r.cost = load<Int256>(in.at() + 16);
+  r.realised = load<Int256>(in.at() + 48);
+  r.opened_qty = load<Int256>(in.at() + 80);
+  r.cash = load<Int256>(in.at() + 112);
+  r.base = load<Int256>(in.at() + 144);
+  in.skip(176);
+  return true;
+}
+
+struct MovedOrder {
+  uint64_t entry_ts_ns{};
+  OrderState order{};
+  int64_t shown_qty{};
+  uint64_t linked_id{};
+  uint8_t is_waiting{};
+  int64_t worst_price{};
+  int64_t cap_price{};
+  OrderTerms terms{};
+  [[gnu::always_inline]] bool is_extended() const { return shown_qty != int64_t{} || linked_id != uint64_t{} || is_waiting != uint8_t{} || worst_price != int64_t{} || cap_price != int64_t{} || terms != OrderTerms{}; }
+  bool operator==(const MovedOrder&) const = default;
+};
+
+[[gnu::always_inline]] inline void put_extension(Pen& out, const MovedOrder& r) {
+  out.i64(r.shown_qty);
+  out.u64(r.linked_id);
+  out.u8(r.is_waiting);
+  out.i64(r.worst_price);
+  out.i64(r.cap_price);
+  put(out, r.terms);
+}
+inline bool get_extension(In& in, MovedOrder& r) {
+  if (!in.need(33, "MovedOrder")) return false;
+  r.shown_qty = load<int64_t>(in.at());
+  r.linked_id = load<uint64_t>(in.at() + 8);
+  r.is_waiting = load<uint8_t>(in.at() + 16);
+  r.worst_price = load<int64_t>(in.at() + 17);
+  r.cap_price = load<int64_t>(in.at() + 25);
+  in.skip(33);
+  if (!get(in, r.terms)) return false;
+  return true;
+}
+
+[[gnu::always_inline]] inline void put(Pen& out, const MovedOrder& r) {
+  out.u64(r.entry_ts_ns);
+  put(out, r.order);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension(out, r);
+}
+inline bool get(In& in, MovedOrder& r) {
+  if (!in.need(8, "MovedOrder")) return false;
+  r.entry_ts_ns = load<uint64_t>(in.at());
+  in.skip(8);
+  if (!get(in, r.order)) return false;
+  if (in.extension()) [[unlikely]]
+    return get_extension(in, r) && (r.is_extended() || in.empty_extension("MovedOrder"));
+  return true;
+}
+
+struct UsedId {
+  uint32_t member_id{};
+  uint64_t key{};
+  bool operator==(const UsedId&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const UsedId& r) {
+  out.u32(r.member_id);
+  out.u64(r.key);
+}
+inline bool get(In& in, UsedId& r) {
+  if (!in.need(12, "UsedId")) return false;
+  r.member_id = load<uint32_t>(in.at());
+  r.key = load<uint64_t>(in.at() + 4);
+  in.skip(12);
+  return true;
+}
+
 constexpr uint8_t kind_of(const Accepted*) { return 1; }
 constexpr uint8_t kind_of(const Rejected*) { return 2; }
 constexpr uint8_t kind_of(const Trade*) { return 3; }
@@ -5516,6 +5763,20 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       if (rules_version < 9) break;
       MoveFunds command;
       if (!get(in, command) || !in.at_end("MoveFunds")) return false;
+      visit(command);
+      return true;
+    }
+    case 112: {
+      if (rules_version < 9) break;
+      ExportSymbol command;
+      if (!get(in, command) || !in.at_end("ExportSymbol")) return false;
+      visit(command);
+      return true;
+    }
+    case 113: {
+      if (rules_version < 9) break;
+      ImportSymbol command;
+      if (!get(in, command) || !in.at_end("ImportSymbol")) return false;
       visit(command);
       return true;
     }

@@ -177,10 +177,11 @@ class AssetClass(IntEnum):
 
 
 class InstrumentStatus(IntEnum):
-    """Whether an instrument may be traded at all; RETIRED is final."""
+    """Whether an instrument may be traded at all; RETIRED is final, MOVED is on another shard."""
 
     ACTIVE = 1
     RETIRED = 2
+    MOVED = 3
 
 
 class Standing(IntEnum):
@@ -265,6 +266,7 @@ class CancelReason(IntEnum):
     BRACKET = 42
     QUOTE_REPLACED = 43
     QUOTE_PROTECTION = 44
+    MOVED = 45
 
 
 class Allocation(IntEnum):

@@ -211,7 +211,7 @@ class Instrument(msgspec.Struct, frozen=True, gc=False):
             ("static_band_bp", 0 <= self.static_band_bp <= BAND_MAX_BP),
             ("contract_multiplier", 1 <= self.contract_multiplier <= MULTIPLIER_MAX),
             ("stp_default", is_number_of(StpMode, self.stp_default)),
-            ("status", is_number_of(InstrumentStatus, self.status)),
+            ("status", self.status in {InstrumentStatus.ACTIVE, InstrumentStatus.RETIRED}),
         )
         return next((name for name, valid in checks if not valid), "") or self._extension_fault()
 

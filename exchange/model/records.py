@@ -214,6 +214,14 @@ COMMANDS[C.MOVE_FUNDS] = Layout(
     f"account_id u32, amount i256, write record, currency name, {_PER_CLASS}",
     COMMANDS[C.PUT_RECORD],
 )
+COMMANDS[C.EXPORT_SYMBOL] = Layout(
+    st.ExportSymbol,
+    f"instrument_id u32, cancel_session_orders u8, write record, parcel id, {_PER_CLASS}",
+    COMMANDS[C.PUT_RECORD],
+)
+COMMANDS[C.IMPORT_SYMBOL] = Layout(
+    st.ImportSymbol, f"write record, parcel id, {_PER_CLASS}", COMMANDS[C.PUT_RECORD]
+)
 
 _CLOSING_QTY_BYTES = 8
 
@@ -250,7 +258,7 @@ EVENTS: dict[int, Layout[Any]] = {
     ),
     E.EXPIRED: Layout(e.Expired, "reason u8, expired_qty i64, order record", ORDER_STATE),
     E.RESTATED: Layout(e.Restated, "reason u8, order record", ORDER_STATE),
-    E.REQUEUED: Layout(e.Requeued, "instrument_id u32, order_id u64, is_parked u8"),
+    E.REQUEUED: Layout(e.Requeued, "instrument_id u32, order_id u64, is_parked u8 | shown_qty i64"),
     E.TRIGGERED: Layout(e.Triggered, "trigger_price i64, order record", ORDER_STATE),
     E.TERMS_CHANGED: Layout(e.TermsChanged, "order record, terms record", ORDER_STATE, ORDER_TERMS),
     E.CANCEL_REJECTED: Layout(

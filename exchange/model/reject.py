@@ -140,6 +140,8 @@ class RejectReason(IntEnum):
     UNKNOWN_RECORD = 680
     VERSION_MISMATCH = 681
     TRANSFER_UNBALANCED = 682
+    SYMBOL_MOVED = 683
+    CANNOT_MOVE = 684
 
 
 TEXT: dict[RejectReason, str] = {
@@ -246,6 +248,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.UNKNOWN_RECORD: "no such record",
     RejectReason.VERSION_MISMATCH: "the record is not at the expected version; read it again",
     RejectReason.TRANSFER_UNBALANCED: "the legs must sum to zero in each asset and instrument",
+    RejectReason.SYMBOL_MOVED: "the symbol moves or has moved to another shard; send it again",
+    RejectReason.CANNOT_MOVE: "the symbol cannot move",
     RejectReason.INSTRUMENT_EXPIRED: "trading ended at the instrument's expiry",
     RejectReason.PRICE_SCALE_MISMATCH: "prices must be in the instrument's own scale, and marked "
     "PRICE_SCALED exactly when that is not 1e-9",

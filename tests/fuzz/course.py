@@ -17,10 +17,11 @@ from exchange.model.codec import encode_command
 from exchange.model.command import EpochStarted
 from exchange.model.event import SessionChanged, Trade
 from exchange.model.event_scan import kinds_of
+from exchange.model.record_store import PutRecord
 from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdWindow, TradesRetired
 from exchange.model.risk_command import BustTrade
 from exchange.model.rules_version import NEWEST_RULES, ActivateRules
-from exchange.model.shard_transfer import SetShardNumber
+from exchange.model.shard_transfer import ExportSymbol, ImportSymbol, SetShardNumber
 from exchange.model.terms import NO_TERMS
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
@@ -53,6 +54,7 @@ class Course:
         self._ts_ns = START_NS
         self._entries = 0
         self._retires = seed % 2 == 1
+        self._is_moving, self._parcel = seed % 3 == 2, ""
         self._sent: deque[bytes] = deque(maxlen=300)
         self._recalls: deque[bytes] = deque(maxlen=12)
 
@@ -69,7 +71,20 @@ class Course:
         if self._retires:
             self._sent.extend(records)
             records = self._of_retirement() + records
-        return Entry(self._ts_ns, tuple(records))
+        return Entry(self._ts_ns, (*self._moves(), *records))
+
+    def _moves(self) -> list[bytes]:
+        """A symbol leaves, and comes back at once or a few entries later."""
+        chance, found = self._chance, []
+        by, write = (f"m{self._entries}", "op", ""), PutRecord(-1, "moves", "k", b"", "", "op")
+        if self._is_moving and not self._parcel and chance.random() < 0.05:
+            self._parcel = by[0]
+            number = chance.randint(1, len(self._twins.native.instruments()) + 1)
+            found.append(ExportSymbol(number, chance.randint(0, 1), write, self._parcel, *by))
+        if self._parcel and chance.random() < 0.4:
+            found.append(ImportSymbol(write, self._parcel, "back-" + by[0], *by[1:]))
+            self._parcel = ""
+        return [encode_command(command) for command in found]
 
     def _of_retirement(self) -> list[bytes]:
         """Tiny id windows, late retries, and recalls with a bust."""
@@ -130,7 +145,7 @@ class AssetCourse(Course):
         records = [encode_command(command) for command in self._assets.commands()]
         self._sent.extend(records)
         retiring = self._of_retirement() if self._retires else []
-        return Entry(self._assets.now_ns, (*retiring, *records))
+        return Entry(self._assets.now_ns, (*self._moves(), *retiring, *records))
 
 
 class UpgradeCourse(Course):

@@ -138,6 +138,7 @@ class InstrumentStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     INSTRUMENT_STATUS_UNSPECIFIED: _ClassVar[InstrumentStatus]
     INSTRUMENT_STATUS_ACTIVE: _ClassVar[InstrumentStatus]
     INSTRUMENT_STATUS_RETIRED: _ClassVar[InstrumentStatus]
+    INSTRUMENT_STATUS_MOVED: _ClassVar[InstrumentStatus]
 
 class Standing(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -188,6 +189,7 @@ class CancelReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CANCEL_REASON_BRACKET: _ClassVar[CancelReason]
     CANCEL_REASON_QUOTE_REPLACED: _ClassVar[CancelReason]
     CANCEL_REASON_QUOTE_PROTECTION: _ClassVar[CancelReason]
+    CANCEL_REASON_MOVED: _ClassVar[CancelReason]
 
 class BreakerScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -326,6 +328,8 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_UNKNOWN_RECORD: _ClassVar[RejectReason]
     REJECT_REASON_VERSION_MISMATCH: _ClassVar[RejectReason]
     REJECT_REASON_TRANSFER_UNBALANCED: _ClassVar[RejectReason]
+    REJECT_REASON_SYMBOL_MOVED: _ClassVar[RejectReason]
+    REJECT_REASON_CANNOT_MOVE: _ClassVar[RejectReason]
 
 class Liquidity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -456,6 +460,7 @@ ASSET_CLASS_CRYPTO: AssetClass
 INSTRUMENT_STATUS_UNSPECIFIED: InstrumentStatus
 INSTRUMENT_STATUS_ACTIVE: InstrumentStatus
 INSTRUMENT_STATUS_RETIRED: InstrumentStatus
+INSTRUMENT_STATUS_MOVED: InstrumentStatus
 STANDING_UNSPECIFIED: Standing
 STANDING_ACTIVE: Standing
 STANDING_DISABLED: Standing
@@ -497,6 +502,7 @@ CANCEL_REASON_TICK_SIZE_CHANGED: CancelReason
 CANCEL_REASON_BRACKET: CancelReason
 CANCEL_REASON_QUOTE_REPLACED: CancelReason
 CANCEL_REASON_QUOTE_PROTECTION: CancelReason
+CANCEL_REASON_MOVED: CancelReason
 BREAKER_SCOPE_UNSPECIFIED: BreakerScope
 BREAKER_SCOPE_NONE: BreakerScope
 BREAKER_SCOPE_INSTRUMENT: BreakerScope
@@ -623,6 +629,8 @@ REJECT_REASON_TRADE_RETIRED: RejectReason
 REJECT_REASON_UNKNOWN_RECORD: RejectReason
 REJECT_REASON_VERSION_MISMATCH: RejectReason
 REJECT_REASON_TRANSFER_UNBALANCED: RejectReason
+REJECT_REASON_SYMBOL_MOVED: RejectReason
+REJECT_REASON_CANNOT_MOVE: RejectReason
 LIQUIDITY_UNSPECIFIED: Liquidity
 LIQUIDITY_MAKER: Liquidity
 LIQUIDITY_TAKER: Liquidity

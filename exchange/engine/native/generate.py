@@ -13,17 +13,17 @@ from exchange.engine.native import view_rows
 from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS, LATE_REQUESTS_NS
 from exchange.engine.reference.retirement.retire import MANY_REQUESTS, TRADES_PER_EVENT
 from exchange.engine.reference.retirement.retired_ids import RUN_MAX
+from exchange.engine.reference.shards.parcel import PARCEL_LAYOUTS
 from exchange.engine.reference.snapshot.sections import SECTIONS
 from exchange.engine.retirement_views import USAGE
-from exchange.model import enums, reject, risk
+from exchange.model import enums, reject, risk, shard_transfer
 from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
-from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
+from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
 from exchange.model.records import COMMANDS, EVENTS
 from exchange.model.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
 from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, rules_needed
-from exchange.model.shard_transfer import ID_BITS, SHARDS_MAX
 from exchange.model.trade_record import DARK_TRADE
 from exchange.model.transfer import LEGS_MAX
 
@@ -84,8 +84,12 @@ _CONSTANTS = {
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
     "kLegsMax": LEGS_MAX,
-    "kIdBits": ID_BITS,
-    "kShardsMax": SHARDS_MAX,
+    "kIdBits": shard_transfer.ID_BITS,
+    "kShardsMax": shard_transfer.SHARDS_MAX,
+    "kSessionBits": shard_transfer.SESSION_BITS,
+    "kMovedOrdersMax": shard_transfer.MOVED_ORDERS_MAX,
+    "kMovedIdsMax": shard_transfer.MOVED_IDS_MAX,
+    "kValueBytesMax": VALUE_BYTES_MAX,
 }
 _FREQUENT = frozenset({"NewOrder", "CancelOrder", "ReplaceOrder"})
 """Records whose reading stands in line."""
@@ -125,7 +129,7 @@ def _layouts() -> list[Layout[Any]]:
     tables = [COMMANDS[kind] for kind in sorted(COMMANDS)]
     tables += [EVENTS[kind] for kind in sorted(EVENTS)]
     tables += [section.layout for section in SECTIONS]
-    return [*tables, *view_rows.LAYOUTS, USAGE]
+    return [*tables, *view_rows.LAYOUTS, USAGE, *PARCEL_LAYOUTS]
 
 
 def _member(field: str) -> str:

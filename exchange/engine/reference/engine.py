@@ -79,7 +79,9 @@ from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.shards.export_symbol import EXPORT_RULES
 from exchange.engine.reference.shards.funds import FUNDS_RULES
+from exchange.engine.reference.shards.import_symbol import IMPORT_RULES
 from exchange.engine.reference.snapshot.canonical import decode_state, encode_state
 from exchange.engine.reference.state import State
 from exchange.engine.retirement_views import RetiredId, Usage
@@ -153,6 +155,8 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **TRANSFER_RULES,
     **QUOTE_RULES,
     **FUNDS_RULES,
+    **EXPORT_RULES,
+    **IMPORT_RULES,
 }
 
 

@@ -30,8 +30,17 @@ from exchange.engine.reference.orders.quote_book import QuoteBook
 from exchange.engine.reference.retirement.retired_ids import RetiredIds
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.model.dark import is_dark
-from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side, TimeInForce
+from exchange.model.enums import (
+    AssetClass,
+    InstrumentStatus,
+    OrderFlag,
+    OrdType,
+    Phase,
+    Side,
+    TimeInForce,
+)
 from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.reject import RejectReason
 from exchange.model.retirement import DEFAULT_WINDOW
 from exchange.model.rules_version import NEWEST_RULES, RULES_9
 from exchange.model.trading_rules import DayEnd
@@ -114,6 +123,11 @@ class Listing:
     def is_expired(self, now_ns: int) -> bool:
         """Whether trading has ended at its expiry."""
         return 0 < self.instrument.expiry_ts_ns <= now_ns
+
+    def why_gone(self) -> RejectReason:
+        """The reject reason for an instrument that is not ACTIVE."""
+        is_moved = self.instrument.status == InstrumentStatus.MOVED
+        return RejectReason.SYMBOL_MOVED if is_moved else RejectReason.INSTRUMENT_RETIRED
 
     def record_print(self, price: int, qty: int) -> None:
         """Take note of a trade: the last price, and for the stops of this command."""

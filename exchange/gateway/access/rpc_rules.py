@@ -139,6 +139,14 @@ RULES: dict[str, dict[P, str]] = {
         P.MARKET_CONTROL: "PlaceSymbols",
         P.SERVICE: "ReadSharedState CopySharedState",
     },
+    "ShardTransferService": {
+        P.ACCOUNT_READ: "ListFundsInFlight",
+        P.TRADE: "SendOwnFunds",
+        P.FUNDS: "SendFunds",
+        P.VENUE_READ: "ListMoves",
+        P.MARKET_CONTROL: "RequestMove",
+        P.SERVICE: "ReceiveFunds ExportSymbol ImportSymbol",
+    },
     "SignInService": {
         P.PUBLIC: "GetSignInMethods BeginEnrolment Enrol SignIn BeginOidc FinishOidc "
         "ExchangeToken RefreshSession",

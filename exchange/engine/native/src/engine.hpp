@@ -24,7 +24,8 @@
 #include "accounts/split.hpp"
 #include "accounts/transfer.hpp"
 #include "control/record_store.hpp"
-#include "shards/funds.hpp"
+#include "shards/export_symbol.hpp"
+#include "shards/import_symbol.hpp"
 
 namespace lockstep {
 

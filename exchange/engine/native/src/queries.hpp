@@ -103,7 +103,7 @@ class Queries {
     uint64_t first = s_.trades.first_id();
     row(Usage{w.id_window, s_.orders.size(), s_.names->size(), s_.retired.size(), s_.trades.size(),
               s_.remembered_requests.size(), s_.records.size(), s_.records.bytes(),
-              s_.head.last_session_id, member_id, ids,
+              s_.head.last_session_id - (s_.head.last_order_id >> kIdBits << kSessionBits), member_id, ids,
               s_.rules_version >= kRules9 ? w.oldest_trade_id : first, first, w.day_start_ns});
   }
   void depth(uint32_t id, int64_t levels) {

@@ -84,7 +84,7 @@ def is_secured_without(state: State, account_id: int, instrument_id: int, qty: i
     """Whether an account may give away `qty` of a long position that none of its orders offers."""
     limits = state.risk.account_limits.get(account_id)
     listing = state.listings[instrument_id]
-    is_retired = listing.instrument.status == InstrumentStatus.RETIRED
+    is_retired = listing.instrument.status != InstrumentStatus.ACTIVE
     if is_retired or limits is None or not limits.account_type:
         return True
     if owes_elsewhere(state, account_id, listing.instrument.currency):

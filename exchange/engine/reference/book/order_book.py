@@ -246,6 +246,14 @@ class Book:
                 side.anchors.add(price)
             level.anchor_count += 1
 
+    def queued_ids(self) -> Iterator[int]:
+        """All resting orders: by side and rising price, each queue from its front; then parked."""
+        for side in (self.bids, self.asks):
+            yield from side.market
+            for price in side.prices:
+                yield from (*side.levels[price].queue, *side.levels[price].dark)
+        yield from self.parked
+
     def park(self, order: Order) -> None:
         """Keep an order beside the book; it neither trades nor is displayed."""
         self.parked[order.order_id] = order

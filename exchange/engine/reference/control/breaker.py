@@ -79,7 +79,7 @@ def _in_scope(state: State, listing: Listing) -> list[Listing]:
     return [
         other
         for other in state.listings.values()
-        if other.instrument.status != InstrumentStatus.RETIRED
+        if other.instrument.status == InstrumentStatus.ACTIVE
     ]
 
 

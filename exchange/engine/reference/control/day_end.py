@@ -40,22 +40,27 @@ def end_trading_day(state: State, out: Emitter, ended_ns: int) -> None:
     """End the day of the whole market, which was due at `ended_ns`, and begin the next."""
     expire_day_orders(state, out, state.listings.values())
     for listing in state.listings.values():
-        _take_over_closing_price(out, listing)
-        session = listing.session
-        session.auction_close = session.levels_tripped = 0
-        session.has_traded = session.is_barred = False
-        session.late.clear()
-        state.calls_touched.add(listing.instrument.instrument_id)
+        roll_over(state, out, listing)
     settle_variation(state, out)
     begin_trading_day(state, ended_ns)
     out.emit(TradingDayChanged(state.trading_day))
+
+
+def roll_over(state: State, out: Emitter, listing: Listing) -> None:
+    """Begin an instrument's next day, from its closing price."""
+    _take_over_closing_price(out, listing)
+    session = listing.session
+    session.auction_close = session.levels_tripped = 0
+    session.has_traded = session.is_barred = False
+    session.late.clear()
+    state.calls_touched.add(listing.instrument.instrument_id)
 
 
 def _take_over_closing_price(out: Emitter, listing: Listing) -> None:
     # A midpoint trade may lie between two ticks; the reference price is on one.
     instrument = listing.instrument
     price = closing_price(listing)[0] // instrument.tick_size * instrument.tick_size
-    if price in (0, instrument.reference_price) or instrument.status == InstrumentStatus.RETIRED:
+    if price in (0, instrument.reference_price) or instrument.status != InstrumentStatus.ACTIVE:
         return
     listing.instrument = msgspec.structs.replace(instrument, reference_price=price)
     out.emit(InstrumentChanged(0, listing.instrument))

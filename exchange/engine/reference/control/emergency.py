@@ -60,7 +60,7 @@ def _close(state: State, out: Emitter, command: EmergencyClose) -> None:
         if listing.session.schedule:
             drop_schedule(state, listing)
             out.emit(ScheduleChanged(listing.instrument.instrument_id, 0, 0, 0))
-        retired = listing.instrument.status == InstrumentStatus.RETIRED
+        retired = listing.instrument.status != InstrumentStatus.ACTIVE
         if listing.phase != Phase.CLOSED and not retired:
             move(state, out, listing, Phase.CLOSED, (operator, reason))
     counts = (len(orders), len(sessions))

@@ -99,8 +99,8 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
     if listing is None:
         return refuse(R.UNKNOWN_SYMBOL, command.instrument.symbol)
     former = listing.instrument
-    if former.status == InstrumentStatus.RETIRED:
-        return refuse(R.INSTRUMENT_RETIRED, former.symbol)
+    if former.status != InstrumentStatus.ACTIVE:
+        return refuse(listing.why_gone(), former.symbol)
     is_rules_9 = state.rules_version >= RULES_9
     if not 1 <= command.mask <= (ALL_FIELDS if is_rules_9 else BASIC_FIELDS):
         return refuse(R.INVALID_FIELD, "mask")

@@ -56,7 +56,7 @@ def _set_schedule(state: State, out: Emitter, command: SetSchedule) -> None:
     for listing in in_scope(state, command.instrument_id, command.asset_class):
         _drop_timer(state, listing)
         listing.session.schedule = deque(command.steps)
-        _set_timer(state, listing)
+        set_step_timer(state, listing)
         instrument_id = listing.instrument.instrument_id
         following = command.steps[0] if command.steps else ScheduleStep(0, 0, 0)
         out.emit(
@@ -76,7 +76,8 @@ def _drop_timer(state: State, listing: Listing) -> None:
         state.timers.discard(ts_ns, TimerKind.SCHEDULE_STEP, listing.instrument.instrument_id)
 
 
-def _set_timer(state: State, listing: Listing) -> None:
+def set_step_timer(state: State, listing: Listing) -> None:
+    """Set the timer of the next step, if there is one."""
     if listing.session.schedule:
         ts_ns = listing.session.schedule[0].ts_ns
         state.timers.add(ts_ns, TimerKind.SCHEDULE_STEP, listing.instrument.instrument_id)
@@ -85,7 +86,7 @@ def _set_timer(state: State, listing: Listing) -> None:
 def take_step(state: State, out: Emitter, listing: Listing) -> None:
     """The next step of an instrument has fallen due."""
     planned = listing.session.schedule.popleft()
-    _set_timer(state, listing)
+    set_step_timer(state, listing)
     if listing.phase == Phase.HALTED and planned.phase not in _ENDS:
         lead_to(state, out, listing, planned.phase)
     elif listing.phase != planned.phase and not refuse_step(listing, planned.phase).reason:
@@ -122,7 +123,7 @@ def take_day_end(state: State, out: Emitter) -> None:
         if listing.session.is_barred
         and listing.phase == Phase.HALTED
         and not listing.session.holds
-        and listing.instrument.status != InstrumentStatus.RETIRED
+        and listing.instrument.status == InstrumentStatus.ACTIVE
     ]
     end_trading_day(state, out, ended_ns)
     for listing in barred:

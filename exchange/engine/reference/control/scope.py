@@ -16,7 +16,7 @@ def in_scope(state: State, instrument_id: int, asset_class: int) -> list[Listing
         listing
         for listing in state.listings.values()
         if asset_class in (0, listing.instrument.asset_class)
-        and listing.instrument.status != InstrumentStatus.RETIRED
+        and listing.instrument.status == InstrumentStatus.ACTIVE
         and not listing.is_expired(state.now_ns)
     ]
 
@@ -33,8 +33,8 @@ def refuse_listing(state: State, instrument_id: int) -> Verdict:
     listing = state.listings.get(instrument_id)
     if listing is None:
         return refuse(R.UNKNOWN_SYMBOL)
-    if listing.instrument.status == InstrumentStatus.RETIRED:
-        return refuse(R.INSTRUMENT_RETIRED, listing.instrument.symbol)
+    if listing.instrument.status != InstrumentStatus.ACTIVE:
+        return refuse(listing.why_gone(), listing.instrument.symbol)
     if listing.is_expired(state.now_ns):
         return refuse(R.INSTRUMENT_EXPIRED, listing.instrument.symbol)
     return Verdict(target_id=instrument_id)

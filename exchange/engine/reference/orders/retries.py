@@ -20,6 +20,7 @@ _NEVER_REMEMBERED = frozenset(
         RejectReason.UNKNOWN_MEMBER,
         RejectReason.INVALID_CL_ORD_ID,
         RejectReason.DUPLICATE_CL_ORD_ID,
+        RejectReason.SYMBOL_MOVED,
     }
 )
 

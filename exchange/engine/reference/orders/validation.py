@@ -71,7 +71,7 @@ _REPRICE = OrderFlag.POST_ONLY_REPRICE.value
 _GTD = TimeInForce.GTD.value
 _LIMIT = OrdType.LIMIT.value
 _ACTIVE = Standing.ACTIVE.value
-_RETIRED = InstrumentStatus.RETIRED.value
+_LISTED = InstrumentStatus.ACTIVE.value
 
 
 class Sender(NamedTuple):
@@ -94,8 +94,8 @@ def refuse_new_order(
     listing = state.listings.get(order.instrument_id)
     if listing is None:
         return R.UNKNOWN_SYMBOL
-    if listing.instrument.status == _RETIRED:
-        return R.INSTRUMENT_RETIRED
+    if listing.instrument.status != _LISTED:
+        return listing.why_gone()
     reason = refuse_new_in(listing.phase, order.time_in_force, order.flags)
     if reason:
         return R.INSTRUMENT_EXPIRED if listing.is_expired(state.now_ns) else reason

@@ -24,6 +24,7 @@ from exchange.model.enums import OrdStatus, TimeInForce
 from exchange.model.event import EventKind
 from exchange.model.retirement import TradesRetired
 from exchange.model.rules_version import RULES_9
+from exchange.model.shard_transfer import ID_BITS, SESSION_BITS
 from exchange.model.units import NS_PER_MS, NS_PER_S
 
 TRADES_PER_EVENT: Final = 64
@@ -80,7 +81,11 @@ def _next_second(state: State, second: int) -> None:
 
 def after_entry(state: State) -> None:
     """Retire the ids and finished orders that overflow the recent queue."""
-    count = max(len(state.recent) - state.id_window.recent, 0)
+    retire_recent(state, max(len(state.recent) - state.id_window.recent, 0))
+
+
+def retire_recent(state: State, count: int) -> None:
+    """Retire the oldest ids of the recent queue."""
     for _ in range(count):
         _retire(state, *state.recent.popleft())
     state.retired.collect(2 * count + 1)
@@ -179,7 +184,7 @@ def usage(state: State) -> Usage:
         requests=len(state.remembered_requests),
         records=len(state.records),
         record_bytes=state.record_bytes,
-        sessions=state.last_session_id,
+        sessions=state.last_session_id - (state.last_order_id >> ID_BITS << SESSION_BITS),
         busiest_member_id=member_id,
         busiest_ids=ids,
         oldest_trade_id=state.oldest_trade_id if state.rules_version >= RULES_9 else first_recent,

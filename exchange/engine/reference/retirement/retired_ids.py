@@ -81,7 +81,21 @@ class RetiredIds:
         """The record of an id."""
         if not self.counts[member_id]:
             return None
-        return _visible(self._by_key.get(member_id << 64 | id_key(member_id, cl_ord_id)), member_id)
+        return self.find_key(member_id, id_key(member_id, cl_ord_id))
+
+    def find_key(self, member_id: int, key: int) -> RetiredId | None:
+        """The record under an `id_key`."""
+        return _visible(self._by_key.get(member_id << 64 | key), member_id)
+
+    def hide(self, member_id: int, cl_ord_id: str) -> None:
+        """Free an id for an order from another shard. Its record stays, under an unused key."""
+        if old := self.find(member_id, cl_ord_id):
+            run, _ = self._by_key.pop(member_id << 64 | old.key)
+            record = msgspec.structs.replace(old, key=old.key ^ old.ref ^ _MASK)
+            run.records[run.records.index(old)] = record
+            self._by_key[member_id << 64 | record.key] = run, record
+            if record.ord_status:
+                self._by_order[record.ref] = run, record
 
     def order(self, member_id: int, order_id: int) -> RetiredId | None:
         """The record of the last id of a member's order."""

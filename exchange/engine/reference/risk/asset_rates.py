@@ -25,7 +25,7 @@ def asset_links(state: State) -> dict[str, AssetLink]:
     pairs = [
         x
         for x in state.listings.values()
-        if x.instrument.base_asset and x.instrument.status != InstrumentStatus.RETIRED
+        if x.instrument.base_asset and x.instrument.status == InstrumentStatus.ACTIVE
     ]
     neighbours: dict[str, list[tuple[str, Listing]]] = {}
     for pair in pairs:

@@ -201,7 +201,7 @@ def _can_close(state: State, call: Call) -> bool:
     for instrument_id, position in state.positions.get(call.account_id, {}).items():
         listing = state.listings[instrument_id]
         instrument = listing.instrument
-        is_live = instrument.status != InstrumentStatus.RETIRED and not listing.is_expired(
+        is_live = instrument.status == InstrumentStatus.ACTIVE and not listing.is_expired(
             state.now_ns
         )
         is_whole = abs(position) >= instrument.lot_size

@@ -33,7 +33,7 @@ from exchange.model.rules_version import RULES_9
 _BUY = Side.BUY.value
 _CONTINUOUS = Phase.CONTINUOUS.value
 _FUTURE = AssetClass.FUTURE.value
-_RETIRED = InstrumentStatus.RETIRED.value
+_ACTIVE = InstrumentStatus.ACTIVE.value
 _NO_POSITIONS: dict[int, int] = {}
 _HELD_MAX = 1 << 100
 
@@ -142,7 +142,7 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
             continue
         mark = quoted_mark(listing)
         value = _value_at(state, account_id, instrument_id, mark) if position else 0
-        if instrument.status == _RETIRED:
+        if instrument.status != _ACTIVE:
             value = min(value, 0)
         is_future = instrument.asset_class == _FUTURE
         equity += value - risk.cost(account_id, instrument_id) if is_future and value else value

@@ -15,6 +15,7 @@ from exchange.model.instrument import CURRENCY_PATTERN
 from exchange.model.reject import RejectReason as R
 from exchange.model.shard_transfer import (
     ID_BITS,
+    SESSION_BITS,
     SHARD_OPERATOR,
     SHARDS_MAX,
     MoveFunds,
@@ -36,6 +37,7 @@ def _judge_number(state: State, command: SetShardNumber) -> Verdict:
 def _set_number(state: State, _out: Emitter, command: SetShardNumber) -> None:
     if not state.last_order_id:
         state.last_order_id = state.last_trade_id = command.number << ID_BITS
+        state.last_session_id |= command.number << SESSION_BITS
         state.trade_marks.clear()
         start_retiring(state)
 

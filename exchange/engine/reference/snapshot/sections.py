@@ -134,15 +134,7 @@ def _load_peg_reference(state: State, row: r.PegReferenceRow) -> None:
 
 def _queue_rows(state: State) -> Iterable[r.QueueRow]:
     for _, listing in sorted(state.listings.items()):
-        for side in (listing.book.bids, listing.book.asks):
-            for order_id in side.market:
-                yield r.QueueRow(order_id)
-            for price in side.prices:
-                level = side.levels[price]
-                for order_id in (*level.queue, *level.dark):
-                    yield r.QueueRow(order_id)
-        for order_id in listing.book.parked:
-            yield r.QueueRow(order_id)
+        yield from map(r.QueueRow, listing.book.queued_ids())
 
 
 def _load_queue(state: State, row: r.QueueRow) -> None:

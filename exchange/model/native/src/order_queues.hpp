@@ -121,6 +121,7 @@ class OrderQueues {
     if (!o) return;
     o->holds = e.is_parked ? o->holds | QueuedOrder::kParked : o->holds & ~QueuedOrder::kParked;
     requeue(*o);
+    if (e.shown_qty) o->shown = e.shown_qty;
   }
   void on(const Triggered& e) {
     QueuedOrder* o = find(e.order);

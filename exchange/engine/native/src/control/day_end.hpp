@@ -20,22 +20,23 @@ inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*
   Exodus exodus(s, orders);
   for (Order* o : orders) expire(s, out, o, CancelReason::END_OF_DAY_);
 }
+// Begins an instrument's next day, from its closing price.
+inline void roll_over(State& s, Emitter& out, Listing& l) {
+  int64_t tick = l.instrument.tick_size;
+  int64_t price = closing_price(l).first / tick * tick;
+  if (price && price != l.instrument.reference_price && !l.is_retired()) {
+    l.instrument.reference_price = price;
+    out.emit(InstrumentChanged{0, l.instrument});
+  }
+  l.session.auction_close = 0;
+  l.session.levels_tripped = 0;
+  l.session.has_traded = l.session.is_barred = false;
+  l.session.late.clear();
+  s.calls_touched.insert(l.id());
+}
 inline void end_trading_day(State& s, Emitter& out, uint64_t ended_ns) {
   expire_day_orders(s, out, s.all_listings());
-  for (auto& each : s.listings) {
-    Listing& l = *each;
-    int64_t tick = l.instrument.tick_size;
-    int64_t price = closing_price(l).first / tick * tick;
-    if (price && price != l.instrument.reference_price && !l.is_retired()) {
-      l.instrument.reference_price = price;
-      out.emit(InstrumentChanged{0, l.instrument});
-    }
-    l.session.auction_close = 0;
-    l.session.levels_tripped = 0;
-    l.session.has_traded = l.session.is_barred = false;
-    l.session.late.clear();
-    s.calls_touched.insert(l.id());
-  }
+  for (auto& l : s.listings) roll_over(s, out, *l);
   settle_variation(s, out);
   begin_trading_day(s, ended_ns);
   out.emit(TradingDayChanged{s.head.trading_day});

@@ -116,7 +116,7 @@ inline const char* fault_of(const Instrument& i, uint32_t rules_version) {
   if (i.static_band_bp > 100'000) return "static_band_bp";
   if (i.contract_multiplier < 1 || i.contract_multiplier > 1'000'000) return "contract_multiplier";
   if (!is_StpMode(i.stp_default)) return "stp_default";
-  if (!is_InstrumentStatus(i.status)) return "status";
+  if (i.status != InstrumentStatus::ACTIVE_ && i.status != InstrumentStatus::RETIRED_) return "status";
   return extension_fault(i);
 }
 

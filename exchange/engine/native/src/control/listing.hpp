@@ -197,7 +197,10 @@ struct Listing {
     return found < bid ? std::min(bid, high) : std::max(ask, low);
   }
   bool is_future() const { return instrument.asset_class == AssetClass::FUTURE_; }
-  bool is_retired() const { return instrument.status == InstrumentStatus::RETIRED_; }
+  // Retired, or moved to another shard.
+  bool is_retired() const { return instrument.status != InstrumentStatus::ACTIVE_; }
+  bool is_moved() const { return instrument.status == InstrumentStatus::MOVED_; }
+  int why_gone() const { return is_moved() ? RejectReason::SYMBOL_MOVED_ : RejectReason::INSTRUMENT_RETIRED_; }
   bool is_expired(uint64_t now_ns) const {
     return instrument.expiry_ts_ns && instrument.expiry_ts_ns <= now_ns;
   }

@@ -90,7 +90,7 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   Listing* l = s.listing(c.instrument.instrument_id);
   if (!l) return refuse(R::UNKNOWN_SYMBOL_, std::string(c.instrument.symbol));
   const Instrument& former = l->instrument;
-  if (l->is_retired()) return refuse(R::INSTRUMENT_RETIRED_, l->symbol);
+  if (l->is_retired()) return refuse(l->why_gone(), l->symbol);
   bool is_rules_9 = s.rules_version >= kRules9;
   if (c.mask < 1 || c.mask > (is_rules_9 ? kAllFields : kBasicFields))
     return refuse(R::INVALID_FIELD_, "mask");

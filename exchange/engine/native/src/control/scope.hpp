@@ -22,7 +22,7 @@ inline Verdict refuse_scope(uint32_t instrument_id, int asset_class) {
 inline Verdict refuse_listing(const State& s, uint32_t instrument_id) {
   Listing* l = s.listing(instrument_id);
   if (!l) return refuse(R::UNKNOWN_SYMBOL_);
-  if (l->is_retired()) return refuse(R::INSTRUMENT_RETIRED_, l->symbol);
+  if (l->is_retired()) return refuse(l->why_gone(), l->symbol);
   if (l->is_expired(s.now_ns())) return refuse(R::INSTRUMENT_EXPIRED_, l->symbol);
   return permit(instrument_id);
 }

@@ -35,6 +35,7 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
     about(last->full_ref(s.retired.id_base), *last);
     if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
   }
+  if (Listing* l = s.listing(e.instrument_id); l && l->is_moved()) e.reason = R::SYMBOL_MOVED_;
   remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id,
            nullptr);
   out.emit(e);

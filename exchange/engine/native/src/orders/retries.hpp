@@ -71,7 +71,8 @@ bool answer_repeat(State& s, Emitter& out, const Command& c, const Origin& origi
                                             std::string_view orig, const OrderState* refused) {
   if (outcome == EventKind::REJECTED_ || outcome == EventKind::CANCEL_REJECTED_) {
     if (reason == R::UNKNOWN_MEMBER_ || reason == R::INVALID_CL_ORD_ID_ ||
-        reason == R::DUPLICATE_CL_ORD_ID_ || origin.name.text.empty() || origin.known)
+        reason == R::DUPLICATE_CL_ORD_ID_ || reason == R::SYMBOL_MOVED_ ||
+        origin.name.text.empty() || origin.known)
       return;
   }
   if (!r) r = s.names->make(origin.name.member_id, origin.name.text, orig, refused);

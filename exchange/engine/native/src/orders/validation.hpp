@@ -140,7 +140,7 @@ inline Reason refuse_new_order(State& s, const NewOrder& o, const Origin& origin
   if (Reason r = refuse_sender(s, o, session_id)) return r;
   Listing* l = s.listing(o.instrument_id);
   if (!l) return R::UNKNOWN_SYMBOL_;
-  if (l->is_retired()) return R::INSTRUMENT_RETIRED_;
+  if (l->is_retired()) return l->why_gone();
   if (Reason r = refuse_new_in(l->phase, o.time_in_force, o.flags))
     return l->is_expired(s.now_ns()) ? R::INSTRUMENT_EXPIRED_ : r;
   if (Reason r = refuse_fields(s, *l, o)) return r;

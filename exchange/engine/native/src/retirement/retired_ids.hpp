@@ -77,6 +77,24 @@ class RetiredIds {
     index_.prefetch(r.key);
     if (uint32_t due = std::exchange(pending_[size_ % kAhead], place)) index_.put(due);
   }
+  // Frees an id for an order from another shard. Its record stays, under an unused key.
+  void hide(const NameKey& name) {
+    const PackedId* found = find(name);
+    if (!found) return;
+    auto place = static_cast<uint32_t>(found - records_);
+    index_.erase(place);
+    records_[place].key = ~(found->key ^ found->full_ref(id_base));
+    index_.put(place);
+  }
+  // Calls `f(member_id, record)` for the runs since a second, while it returns true.
+  template <class F>
+  void each_since(uint64_t second, F&& f) const {
+    bool goes_on = true;
+    each_run([&](const RunRow& run, size_t count, auto& next) {
+      for (; count && goes_on; --count)
+        if (RetiredId record = next(); run.second >= second) goes_on = f(run.member_id, record);
+    });
+  }
   void flush() {
     for (uint32_t& place : pending_)
       if (place) index_.put(std::exchange(place, 0));

@@ -23,6 +23,7 @@ inline std::string padded(uint64_t number, size_t digits) {
 [[gnu::cold]] inline void effect(State& s, Emitter&, const SetShardNumber& c) {
   if (s.head.last_order_id) return;
   s.retired.id_base = s.head.last_order_id = s.head.last_trade_id = uint64_t{c.number} << kIdBits;
+  s.head.last_session_id |= c.number << kSessionBits;
   s.trades.begin(s.head.last_trade_id + 1);
   s.trade_marks.clear();
   start_retiring(s);

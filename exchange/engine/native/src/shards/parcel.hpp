@@ -1,0 +1,74 @@
+// A symbol in transit. The reference engine's shards/parcel.py describes its bytes.
+#pragma once
+
+#include "shards/funds.hpp"
+
+namespace lockstep {
+
+inline constexpr std::string_view kParcels = "shard.parcel";
+
+struct Parcel {
+  std::vector<MovedSymbol> head;
+  std::vector<TrailRow> trail;
+  std::vector<LateMinuteRow> late;
+  std::vector<ScheduleStep> schedule;
+  std::vector<FeeSchedule> fees;
+  std::vector<Restriction> restrictions;
+  std::vector<QuoteProtection> protections;
+  std::vector<MovedAccount> accounts;
+  std::vector<MovedOrder> orders;
+  std::vector<QueueRow> places;
+  std::vector<TriggeredRow> triggered;
+  std::vector<BracketExit> exits;
+  std::vector<UsedId> used_ids;
+
+  [[gnu::cold]] void pack(Out& out) {
+    each([&](const auto& rows) {
+      out.room(8);
+      out.u64(rows.size());
+      for (const auto& row : rows) put_row(out, row);
+      return true;
+    });
+    out.room(16);
+    xxh3::digest_bytes(xxh3::hash128(out.data(), out.size()), out.at());
+    out.skip(16);
+  }
+  // False if the bytes are damaged or incomplete. The rows point into them.
+  [[gnu::cold]] bool unpack(const std::string& data) {
+    if (data.size() < 16) return false;
+    auto* begin = reinterpret_cast<const uint8_t*>(data.data());
+    size_t size = data.size() - 16;
+    uint8_t digest[16];
+    xxh3::digest_bytes(xxh3::hash128(begin, size), digest);
+    if (std::memcmp(digest, begin + size, 16)) return false;
+    In in(begin, begin + size);
+    return each([&](auto& rows) {
+      if (in.left() < 8) return false;
+      for (uint64_t count = in.u64(); count; --count) {
+        if (in.left() < 2) return false;
+        size_t length = in.u16();
+        if (in.left() < length) return false;
+        In row(in.at(), in.at() + length);
+        if (!get(row, rows.emplace_back()) || !row.at_end("row")) return false;
+        in.skip(length);
+      }
+      return true;
+    }) && head.size() == 1;
+  }
+
+ private:
+  template <class F>
+  bool each(F&& f) {
+    return f(head) && f(trail) && f(late) && f(schedule) && f(fees) && f(restrictions) &&
+           f(protections) && f(accounts) && f(orders) && f(places) && f(triggered) && f(exits) &&
+           f(used_ids);
+  }
+};
+
+inline std::vector<Listing*> active_listings(const State& s) {
+  std::vector<Listing*> found = s.all_listings();
+  std::erase_if(found, [](Listing* l) { return l->is_retired(); });
+  return found;
+}
+
+}  // namespace lockstep

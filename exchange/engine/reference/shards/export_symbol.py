@@ -1,0 +1,294 @@
+"""R15.3: a symbol leaves the shard, in one step, into a run of records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+
+from msgspec.structs import astuple, replace
+
+from exchange.engine.reference.accounts.cash import book_cash
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.phase_change import move
+from exchange.engine.reference.control.phase_table import CALL_PHASES
+from exchange.engine.reference.control.record_store import judge_put, write_record
+from exchange.engine.reference.control.schedule import drop_schedule
+from exchange.engine.reference.control.scope import refuse_listing
+from exchange.engine.reference.control.session_state import SessionState
+from exchange.engine.reference.control.timers import TimerKind
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.removal import cancel_all
+from exchange.engine.reference.retirement.retired_ids import id_key
+from exchange.engine.reference.risk.asset_rates import asset_links
+from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.valuation import Worth, appraise, mark_of, share
+from exchange.engine.reference.shards import parcel as p
+from exchange.engine.reference.snapshot.rows import QueueRow, TriggeredRow
+from exchange.engine.reference.snapshot.session_sections import LateMinuteRow, TrailRow
+from exchange.engine.reference.state import Listing, State, is_in_closing_call
+from exchange.model.auction_event import ScheduleChanged
+from exchange.model.enums import BreakerScope, CancelReason, InstrumentStatus, KillScope, Phase
+from exchange.model.event import EventKind, InstrumentChanged
+from exchange.model.record_store import ANY_VERSION, VALUE_BYTES_MAX, PutRecord
+from exchange.model.reject import RejectReason as R
+from exchange.model.risk import POSITION_MAX, AccountType
+from exchange.model.risk_event import PositionAdjusted
+from exchange.model.shard_transfer import (
+    MOVED_IDS_MAX,
+    MOVED_ORDERS_MAX,
+    PARCELS,
+    SHARD_OPERATOR,
+    ExportSymbol,
+)
+from exchange.model.units import NS_PER_S
+
+_NAMING = (EventKind.ACCEPTED.value, EventKind.REPLACED.value)
+
+
+def active_listings(state: State) -> list[Listing]:
+    """The instruments that are neither retired nor moved."""
+    return [x for x in state.listings.values() if x.instrument.status == InstrumentStatus.ACTIVE]
+
+
+def _open_orders(state: State, command: ExportSymbol) -> list[Order]:
+    return state.open_orders.select(instrument_id=command.instrument_id)
+
+
+def _session_orders(state: State, command: ExportSymbol) -> list[Order]:
+    """Those that their session's loss cancels, which the other shard would not learn of."""
+    cancels = {one.session_id for one in state.sessions.values() if one.cancel_on_disconnect}
+    return [order for order in _open_orders(state, command) if order.session_id in cancels]
+
+
+def _judge(state: State, command: ExportSymbol) -> Verdict:
+    verdict = judge_put(state, command.write)
+    if not verdict.reason:
+        verdict = refuse_listing(state, command.instrument_id)
+    if verdict.reason:
+        return verdict
+    obstacle = next(_obstacles(state, command), "")
+    return refuse(R.CANNOT_MOVE, obstacle) if obstacle else verdict
+
+
+def _obstacles(state: State, command: ExportSymbol) -> Iterator[str]:
+    number, listing = command.instrument_id, state.listings[command.instrument_id]
+    if listing.phase in CALL_PHASES or is_in_closing_call(listing) or listing.session.reopen_ns:
+        yield "an auction or a circuit breaker halt is running; wait for its end"
+    if listing.session.rules.breaker_scope == BreakerScope.MARKET:
+        yield "it is the index of this shard's circuit breaker"
+    if (KillScope.INSTRUMENT.value, number) in state.kill_switches:
+        yield "its kill switch is engaged; release it"
+    for other in active_listings(state):
+        underlying_id = other.instrument.option.underlying_id
+        if underlying_id and (other is listing or underlying_id == number):
+            yield f"option {other.instrument.symbol} must stay with its underlying"
+    orders = _open_orders(state, command)
+    if len(orders) > MOVED_ORDERS_MAX:
+        yield f"it has more than {MOVED_ORDERS_MAX} open orders"
+    if not command.cancel_session_orders:
+        for order in _session_orders(state, command):
+            member = state.members[order.member_id].name
+            yield f"member {member} has orders that cancel on disconnect; allow canceling them"
+    trading = {order.account_id for order in orders}
+    for account_id, account in sorted(state.accounts.items()):
+        if fault := _account_fault(state, listing, account_id, has_orders=account_id in trading):
+            yield f"account {state.members[account.member_id].name}/{account.name} {fault}"
+
+
+def _account_fault(state: State, listing: Listing, account_id: int, *, has_orders: bool) -> str:
+    instrument, limits = listing.instrument, state.risk.account_limits.get(account_id)
+    position = state.position(account_id, instrument.instrument_id)
+    if abs(position) > POSITION_MAX:
+        return "has too large a position"
+    if limits is None or not limits.account_type:
+        return ""
+    if limits.account_type == AccountType.CASH:
+        owes = state.risk.balance(account_id, instrument.currency) < 0
+        return "is in debt; fund it" if owes and (position or has_orders) else ""
+    if instrument.base_asset:
+        assets = state.risk.cash.get(account_id, ())
+        needs_pair = has_orders or any(_is_valued_by(state, asset, listing) for asset in assets)
+        return "needs the pair for its margin" if needs_pair else ""
+    if not (position or has_orders):
+        return ""
+    is_short = collateral(state, account_id, instrument.currency).spare(limits) < 0
+    return "is below its initial margin; fund it" if is_short else ""
+
+
+def _is_valued_by(state: State, asset: str, pair: Listing) -> bool:
+    link = asset_links(state).get(asset)
+    while link and link.pair and link.pair is not pair:
+        link = asset_links(state).get(link.parent)
+    return bool(link and link.pair)
+
+
+def _export(state: State, out: Emitter, command: ExportSymbol) -> None:
+    number, listing = command.instrument_id, state.listings[command.instrument_id]
+    cancel_all(state, out, _session_orders(state, command), CancelReason.CANCEL_ON_DISCONNECT)
+    orders = _open_orders(state, command)
+    parcel = _parcel_of(state, listing, orders)
+    holders = {
+        account_id
+        for account_id, held in state.risk.holdings.items()
+        if state.position(account_id, number) or held.get(number, Holding()) != Holding()
+    }
+    involved = holders | {order.account_id for order in orders}
+    assets = (listing.instrument.currency, listing.instrument.base_asset)
+    before = {one: [appraise(state, one, asset) for asset in assets if asset] for one in involved}
+    cancel_all(state, out, orders, CancelReason.MOVED)
+    for order in orders:  # a retry is then rejected with SYMBOL_MOVED, and sent to the new shard
+        key = (order.member_id, order.cl_ord_id)
+        state.remembered_orders[key] = replace(state.remembered_orders[key], fingerprint=0)
+    takes_base = assets[1] and not any(
+        assets[1] in {x.instrument.base_asset, x.instrument.currency}
+        for x in active_listings(state)
+        if x is not listing
+    )
+    for account_id in sorted(state.accounts):
+        worths = before.get(account_id, [])
+        row = _take_account(state, out, command, account_id, worths, takes_base=bool(takes_base))
+        if worths or row.base:
+            parcel.accounts.append(row)
+        if worths and (guard := state.quotes.guards.get(account_id)):
+            parcel.protections.append(guard.protection)
+    _close(state, out, listing, command)
+    data = p.pack(parcel)
+    for part, at in enumerate(range(0, len(data), VALUE_BYTES_MAX)):
+        name, value = f"{command.parcel}/{part:06}", data[at : at + VALUE_BYTES_MAX]
+        write_record(state, out, PutRecord(ANY_VERSION, PARCELS, name, value, "", command.operator))
+    write_record(state, out, command.write)
+
+
+def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
+    session, risk, number = listing.session, state.risk, listing.instrument.instrument_id
+    head = p.MovedSymbol(
+        *(state.now_ns, listing.phase, session.halted_from, session.holds, int(session.is_barred)),
+        *(session.levels_tripped, int(session.has_traded), session.auction_close),
+        *(session.dynamic_base, listing.last_price, listing.last_qty, *listing.peg_reference),
+        *(risk.adv_qty.get(number, 0), session.rules, listing.dark.rules, listing.instrument),
+    )
+    places = [*listing.book.queued_ids(), *(order.order_id for order in listing.dark.by_place())]
+    open_ids = {order.order_id for order in orders}
+    exits = (row for _, rows in sorted(state.brackets.exits.items()) for row in rows)
+    return p.Parcel(
+        head=[head],
+        trail=[TrailRow(number, *trade) for trade in session.trail],
+        late=[
+            LateMinuteRow(number, row.minute, 0, row.qty, *reversed(divmod(row.value, 1 << 128)))
+            for row in session.late
+        ],
+        schedule=list(session.schedule),
+        fees=[row for key, row in sorted(risk.fees.items()) if key[0] == number],
+        restrictions=sorted(x for x in risk.restrictions if x.instrument_id == number),
+        protections=[],
+        accounts=[],
+        orders=[
+            p.MovedOrder(
+                *(x.entry_ts_ns, x.state(), x.shown_qty, x.linked_id, int(x.is_waiting)),
+                *(x.worst_price, x.cap_price, x.terms),
+            )
+            for x in orders
+        ],
+        places=[QueueRow(order_id) for order_id in places],
+        triggered=[TriggeredRow(x[1], x[0], x[2]) for x in listing.stops.triggered],
+        exits=[row for row in exits if row.order_id in open_ids],
+        used_ids=_used_ids(state, number),
+    )
+
+
+def _used_ids(state: State, instrument_id: int) -> list[p.UsedId]:
+    """Ids that a retry could double, but for those that open orders go by."""
+
+    def is_ours(member_id: int, order_id: int) -> bool:
+        order = state.orders.get(order_id) or state.retired.order(member_id, order_id)
+        return bool(order and order.instrument_id == instrument_id)
+
+    def is_current(order_id: int, cl_ord_id: str) -> bool:
+        order = state.open_orders.by_id.get(order_id)
+        return bool(order and order.cl_ord_id == cl_ord_id)
+
+    def retired(horizon_s: int) -> Iterator[p.UsedId]:
+        for member_id, runs in state.retired.runs.items():
+            for run in runs:
+                for one in run.records if run.second + horizon_s >= second else ():
+                    # Without an order id it came with some symbol, and so goes with any.
+                    if one.outcome in _NAMING and (not one.ref or is_ours(member_id, one.ref)):
+                        yield p.UsedId(member_id, one.key)
+
+    second, horizon_s = state.now_ns // NS_PER_S, state.id_window.horizon_s
+    while horizon_s and next(islice(retired(horizon_s), MOVED_IDS_MAX, None), None):
+        horizon_s //= 2
+    recent = (
+        p.UsedId(member_id, id_key(member_id, cl_ord_id))
+        for (member_id, cl_ord_id), known in state.remembered_orders.items()
+        if known.outcome in _NAMING
+        and is_ours(member_id, known.order_id)
+        and not is_current(known.order_id, cl_ord_id)
+    )
+    return sorted({*recent, *retired(horizon_s)})
+
+
+def _take_account(
+    state: State,
+    out: Emitter,
+    command: ExportSymbol,
+    account_id: int,
+    before: list[Worth],
+    *,
+    takes_base: bool,
+) -> p.MovedAccount:
+    """Take out a holding, and the funds that it and the canceled orders needed."""
+    listing, key = state.listings[command.instrument_id], (account_id, command.instrument_id)
+    instrument, why = listing.instrument, (SHARD_OPERATOR, command.reason)
+    held = state.risk.holdings.get(account_id, {}).get(command.instrument_id, Holding())
+    qty, figures = state.position(*key), astuple(held)
+    held.cost = held.realised = held.opened_qty = 0
+    if qty:
+        state.move_position(*key, -qty)
+        out.emit(PositionAdjusted(*key, -qty, mark_of(listing), 0, *why))
+    assets, amounts = (instrument.currency, instrument.base_asset), [0, 0]
+    for at, worth in enumerate(before):
+        amounts[at] = _backing(state, account_id, worth, appraise(state, account_id, assets[at]))
+    if takes_base:
+        hold = state.withdrawal_holds.get((account_id, assets[1]), 0)
+        amounts[1] = max(amounts[1], state.risk.balance(account_id, assets[1]) - hold)
+    for asset, amount in zip(assets, amounts, strict=True):
+        if amount:
+            book_cash(state, out, account_id, (asset, -amount), why)
+    member_id = state.accounts[account_id].member_id
+    return p.MovedAccount(account_id, member_id, qty, *figures, *amounts)
+
+
+def _backing(state: State, account_id: int, before: Worth, after: Worth) -> int:
+    """What leaves a balance. It is negative where a margin loan goes with the position."""
+    limits = state.risk.account_limits.get(account_id)
+    if limits is None or not limits.account_type:
+        return 0
+    if limits.account_type == AccountType.CASH:
+        needed = before.reserved + before.owed - after.reserved - after.owed
+        return max(min(needed, before.cash), 0)
+    margin = share(before.worst - after.worst, limits.margins_bp()[0])
+    return margin + before.fees - after.fees - (before.equity - after.equity)
+
+
+def _close(state: State, out: Emitter, listing: Listing, command: ExportSymbol) -> None:
+    number = command.instrument_id
+    if listing.session.schedule:
+        drop_schedule(state, listing)
+        out.emit(ScheduleChanged(number, 0, 0, 0))
+    if listing.phase != Phase.CLOSED:
+        move(state, out, listing, Phase.CLOSED, (command.operator, command.reason))
+    rules, listing.session = listing.session.rules, SessionState(number)
+    listing.session.rules = rules
+    state.timers.discard(listing.instrument.expiry_ts_ns, TimerKind.EXPIRY, number)
+    listing.instrument = replace(listing.instrument, status=InstrumentStatus.MOVED.value)
+    state.asset_links = None
+    state.risk.finish_trades(number)
+    out.emit(InstrumentChanged(0, listing.instrument))
+    schedule_sweep(state)
+
+
+EXPORT_RULES: dict[type, AdminRule] = {ExportSymbol: AdminRule(_judge, _export, _open_orders)}

@@ -1,0 +1,170 @@
+"""A symbol in transit: its rows, and their bytes in a run of records (R15.3).
+
+The bytes are the lists of `Parcel` in order, each as a u64 count and then rows of u16 length and
+content, followed by the 16-byte xxh3_128 of all that. Ids are those of the shard that it left.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import Any, NamedTuple
+
+import msgspec
+import xxhash
+
+from exchange.engine.reference.orders.bracket_book import BracketExit
+from exchange.engine.reference.snapshot import rows, session_sections
+from exchange.engine.reference.snapshot.order_sections import BRACKET_EXIT
+from exchange.model import records, risk_records
+from exchange.model.dark import DarkRules
+from exchange.model.instrument import Instrument
+from exchange.model.layout import CodecError, Layout
+from exchange.model.order_state import OrderState
+from exchange.model.quote_protection import QuoteProtection
+from exchange.model.risk import FeeSchedule, Restriction
+from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.trading_rules import ScheduleStep, TradingRules
+
+_COUNT, _LENGTH = struct.Struct("<Q"), struct.Struct("<H")
+_DIGEST_BYTES = 16
+
+
+class MovedSymbol(msgspec.Struct, frozen=True, gc=False):
+    """The instrument, its rules, and the state of its trading day."""
+
+    exported_ns: int
+    phase: int
+    halted_from: int
+    holds: int
+    is_barred: int
+    levels_tripped: int
+    has_traded: int
+    auction_close: int
+    dynamic_base: int
+    last_price: int
+    last_qty: int
+    peg_bid: int
+    peg_ask: int
+    adv_qty: int
+    rules: TradingRules
+    dark_rules: DarkRules
+    instrument: Instrument
+
+
+class MovedAccount(msgspec.Struct, frozen=True, gc=False):
+    """An account's holding, with the quote currency and base asset that go with it."""
+
+    account_id: int
+    member_id: int
+    qty: int
+    cost: int
+    realised: int
+    opened_qty: int
+    cash: int
+    base: int
+
+
+class MovedOrder(msgspec.Struct, frozen=True, gc=False):
+    """An open order."""
+
+    entry_ts_ns: int
+    order: OrderState
+    shown_qty: int = 0
+    linked_id: int = 0
+    is_waiting: int = 0
+    worst_price: int = 0
+    cap_price: int = 0
+    terms: OrderTerms = NO_TERMS
+
+
+class UsedId(msgspec.Struct, frozen=True, gc=False, order=True):
+    """The `id_key` of a client order id under which an order of the symbol was accepted."""
+
+    member_id: int
+    key: int
+
+
+class Parcel(NamedTuple):
+    """Everything that moves. `places` has the lit queues in priority order, then the dark one."""
+
+    head: list[MovedSymbol]
+    trail: list[session_sections.TrailRow]
+    late: list[session_sections.LateMinuteRow]
+    schedule: list[ScheduleStep]
+    fees: list[FeeSchedule]
+    restrictions: list[Restriction]
+    protections: list[QuoteProtection]
+    accounts: list[MovedAccount]
+    orders: list[MovedOrder]
+    places: list[rows.QueueRow]
+    triggered: list[rows.TriggeredRow]
+    exits: list[BracketExit]
+    used_ids: list[UsedId]
+
+
+PARCEL_LAYOUTS: tuple[Layout[Any], ...] = (
+    Layout(
+        MovedSymbol,
+        "exported_ns u64, phase u8, halted_from u8, holds u8, is_barred u8, levels_tripped u8,"
+        "has_traded u8, auction_close i64, dynamic_base i64, last_price i64, last_qty i64,"
+        "peg_bid i64, peg_ask i64, adv_qty i64, rules record, dark_rules record, instrument record",
+        records.TRADING_RULES,
+        records.DARK_RULES,
+        records.INSTRUMENT,
+    ),
+    session_sections.TRAIL_ROW,
+    session_sections.LATE_MINUTE_ROW,
+    records.SCHEDULE_STEP,
+    risk_records.FEE_SCHEDULE,
+    risk_records.RESTRICTION,
+    records.QUOTE_PROTECTION,
+    Layout(
+        MovedAccount,
+        "account_id u32, member_id u32, qty i64, cost i256, realised i256, opened_qty i256,"
+        "cash i256, base i256",
+    ),
+    Layout(
+        MovedOrder,
+        "entry_ts_ns u64, order record | shown_qty i64, linked_id u64, is_waiting u8,"
+        "worst_price i64, cap_price i64, terms record",
+        records.ORDER_STATE,
+        records.ORDER_TERMS,
+    ),
+    rows.QUEUE_ROW,
+    rows.TRIGGERED_ROW,
+    BRACKET_EXIT,
+    Layout(UsedId, "member_id u32, key u64"),
+)
+
+
+def pack(parcel: Parcel) -> bytes:
+    """The bytes of a parcel."""
+    parts = []
+    for number, layout in enumerate(PARCEL_LAYOUTS):
+        encoded = [layout.encode(row) for row in parcel[number]]
+        parts += [_COUNT.pack(len(encoded)), *(_LENGTH.pack(len(row)) + row for row in encoded)]
+    data = b"".join(parts)
+    return data + xxhash.xxh3_128_digest(data)
+
+
+def unpack(data: bytes) -> Parcel | None:
+    """The parcel in these bytes; None if they are damaged or incomplete."""
+    data, digest = data[:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
+    if xxhash.xxh3_128_digest(data) != digest:
+        return None
+    lists: list[list[Any]] = []
+    at = 0
+    try:
+        for layout in PARCEL_LAYOUTS:
+            (count,) = _COUNT.unpack_from(data, at)
+            at += _COUNT.size
+            lists.append([])
+            for _ in range(count):
+                start = at + _LENGTH.size
+                at = start + _LENGTH.unpack_from(data, at)[0]
+                if at > len(data):
+                    return None
+                lists[-1].append(layout.decode(data, start, at))
+    except (struct.error, CodecError):
+        return None
+    return Parcel(*lists) if len(lists[0]) == 1 else None

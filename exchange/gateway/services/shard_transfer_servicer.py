@@ -1,0 +1,245 @@
+"""ShardTransferService: one shard's side of transfers and moves."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from collections.abc import Callable
+from itertools import islice, takewhile
+from typing import Any, TypeVar
+
+import msgspec
+
+from exchange.api.v1 import shard_transfer_service_pb2 as pb
+from exchange.errors import ClientFault
+from exchange.gateway.access.permissions import Permission, allows
+from exchange.gateway.access.principal import member_id_of, readable_member_id
+from exchange.gateway.call import Call
+from exchange.gateway.ports import Core
+from exchange.gateway.services.admin_desk import AdminDesk, Signature
+from exchange.gateway.translate import field_checks as check
+from exchange.gateway.translate.header import response_header
+from exchange.gateway.translate.money import cash_bound, cash_text
+from exchange.gateway.translate.named import named_account, named_instrument, named_member
+from exchange.gateway.translate.page_token import decode_named_token, encode_page_token, page_size
+from exchange.model import shard_moves as model
+from exchange.model.command import Command
+from exchange.model.record_store import PutRecord
+from exchange.model.shard_moves import Debit, Move, Step
+from exchange.model.shard_transfer import ExportSymbol, ImportSymbol, MoveFunds
+from exchange.model.units import TEXT_MAX
+
+T = TypeVar("T")
+
+
+class ShardTransferServicer:
+    """Answers ShardTransferService."""
+
+    def __init__(self, core: Core) -> None:
+        self._core, self._desk = core, AdminDesk(core)
+        self._directory = core.directory
+        self._shards, self._records = core.directory.shards, core.directory.records
+
+    async def SendFunds(self, request: pb.SendFundsRequest, call: Call) -> pb.SendFundsResponse:
+        """Debit any account."""
+        by = self._desk.signature(call, request.request_id)
+        command = self._debit(request, check.required_name(request.member, "member"), by)
+        return await self._desk.answer(command, pb.SendFundsResponse)
+
+    async def SendOwnFunds(
+        self, request: pb.SendOwnFundsRequest, call: Call
+    ) -> pb.SendOwnFundsResponse:
+        """Debit an account of the caller."""
+        member_id_of(call.principal, self._directory)
+        member, own_id = call.principal.member, check.identifier(request.request_id, "request_id")
+        # The engine keeps it among the operators' request ids, which a member must not take.
+        name = f"{member}/{request.account}/{own_id}"
+        request_id = hashlib.sha256(name.encode()).hexdigest()[:32]
+        by = Signature(request_id=request_id, operator=call.principal.user or member)
+        return await self._desk.answer(self._debit(request, member, by), pb.SendOwnFundsResponse)
+
+    async def ListFundsInFlight(
+        self, request: pb.ListFundsInFlightRequest, call: Call
+    ) -> pb.ListFundsInFlightResponse:
+        """A page of the outbox."""
+        member_id = readable_member_id(call.principal, request.member, self._directory)
+        member = self._directory.member(member_id)
+        if request.account and member is None:
+            raise check.fault("account", "needs a member")
+        names = (member.name if member else "", check.name(request.account, "account"))
+
+        def row(key: str, debit: Debit) -> pb.FundsInFlight:
+            owner, account, _ = key.split("/", 2)
+            return pb.FundsInFlight(
+                key=key,
+                seq=self._records.version(model.OUTBOX, key),
+                member=owner,
+                account=account,
+                from_shard=self._shards.own,
+                **msgspec.structs.asdict(debit),
+            )
+
+        prefix = "".join(f"{name}/" for name in names if name)
+        rows, token = self._page(request, (model.OUTBOX, prefix), Debit, row)
+        header = response_header(self._core)
+        return pb.ListFundsInFlightResponse(header=header, funds=rows, next_page_token=token)
+
+    async def ReceiveFunds(
+        self, request: pb.ReceiveFundsRequest, call: Call
+    ) -> pb.ReceiveFundsResponse:
+        """Credit, and raise the account's mark in the inbox."""
+        self._core.refuse_commands()
+        funds = request.funds
+        if funds.to_shard != self._shards.own:
+            raise check.fault("funds.to_shard", f"this is not shard {funds.to_shard[:40]!r}")
+        self._check_other(funds.from_shard, "funds.from_shard", self._shards.own)
+        member = named_member(self._directory, check.required_name(funds.member, "member"))
+        account = named_account(self._directory, member.member_id, funds.account)
+        key = f"{funds.from_shard}/{member.name}/{account.name}"
+        while funds.seq > (self._records.decoded(model.INBOX, key, int) or 0):
+            version = self._records.version(model.INBOX, key)
+            by = self._desk.signature(call, secrets.token_hex(12))
+            command = MoveFunds(
+                account.account_id,
+                _amount(funds.amount),
+                _write(model.INBOX, key, funds.seq, version, by),
+                check.required_name(funds.asset, "asset"),
+                reason=_reason(f"from shard {funds.from_shard}", funds.reason),
+                **by,
+            )
+            try:
+                return await self._desk.answer(command, pb.ReceiveFundsResponse)
+            except ClientFault as refusal:
+                if refusal.reason != "VERSION_MISMATCH":
+                    raise
+                await self._core.query(lambda _: None)  # lets the copy of the records catch up
+        return pb.ReceiveFundsResponse(header=response_header(self._core), poss_dup=True)
+
+    async def RequestMove(
+        self, request: pb.RequestMoveRequest, call: Call
+    ) -> pb.RequestMoveResponse:
+        """Record the intent."""
+        self._core.refuse_commands()
+        by, symbol = self._desk.signature(call, request.request_id), request.symbol
+        if self._shards.own != self._shards.home:
+            raise self._shards.wrong_shard()
+        placed, move = (
+            self._shards.placement(symbol),
+            self._records.decoded(model.MOVES, symbol, Move),
+        )
+        if move and (move.state == model.RUNNING or move.request_id == request.request_id):
+            if move.to_shard != request.to_shard:
+                raise ClientFault("CANNOT_MOVE", f"{symbol} is on its way to {move.to_shard}")
+        else:
+            if placed is None:
+                named_instrument(self._directory, symbol, "symbol")
+            self._check_other(request.to_shard, "to_shard", self._shards.owner(symbol))
+            move = Move(
+                self._core.last_seq,
+                self._shards.owner(symbol),
+                request.to_shard,
+                placed.moves + 1 if placed else 1,
+                request.cancel_session_orders,
+                allows(call.principal, Permission.SERVICE),
+                request.request_id,
+                _reason(f"move of {symbol} to shard {request.to_shard}", request.reason),
+            )
+            version = self._records.version(model.MOVES, symbol)
+            await self._desk.submit(_write(model.MOVES, symbol, move, version, by))
+        return pb.RequestMoveResponse(header=response_header(self._core), move=_move(symbol, move))
+
+    async def ListMoves(self, request: pb.ListMovesRequest, _: Call) -> pb.ListMovesResponse:
+        """A page of the last moves."""
+        rows, token = self._page(request, (model.MOVES, ""), Move, _move)
+        if request.symbol:
+            move = self._records.decoded(model.MOVES, request.symbol, Move)
+            rows, token = [_move(request.symbol, move)] if move else [], ""
+        header = response_header(self._core)
+        return pb.ListMovesResponse(header=header, moves=rows, next_page_token=token)
+
+    async def ExportSymbol(
+        self, request: pb.ExportSymbolRequest, call: Call
+    ) -> pb.ExportSymbolResponse:
+        """Give a symbol up."""
+        instrument = named_instrument(self._directory, request.step.symbol, "symbol")
+        fields = self._step(request.step, model.EXPORTED, call)
+        command = ExportSymbol(
+            instrument.instrument_id, int(request.cancel_session_orders), *fields
+        )
+        return await self._desk.answer(command, pb.ExportSymbolResponse)
+
+    async def ImportSymbol(
+        self, request: pb.ImportSymbolRequest, call: Call
+    ) -> pb.ImportSymbolResponse:
+        """Take a symbol in."""
+        command = ImportSymbol(*self._step(request.step, model.IMPORTED, call))
+        return await self._desk.answer(command, pb.ImportSymbolResponse)
+
+    def _step(
+        self, step: pb.MoveStep, state: str, call: Call
+    ) -> tuple[PutRecord, str, str, str, str]:
+        by, symbol = self._desk.signature(call, step.request_id), check.text(step.symbol, "symbol")
+        version = check.not_negative(step.expected_version, "expected_version")
+        write = _write(model.STEPS, symbol, Step(step.number, state), version, by)
+        reason = check.text(step.reason, "reason")
+        return write, model.parcel_of(symbol, step.number), by["request_id"], by["operator"], reason
+
+    def _debit(
+        self, request: pb.SendFundsRequest | pb.SendOwnFundsRequest, name: str, by: Signature
+    ) -> Command:
+        self._check_other(request.to_shard, "to_shard", self._shards.own)
+        member = named_member(self._directory, name)
+        account = named_account(self._directory, member.member_id, request.account)
+        asset, amount = check.required_name(request.asset, "asset"), _amount(request.amount)
+        debit = Debit(
+            request.request_id, asset, cash_text(amount), request.to_shard, request.reason
+        )
+        write = _write(model.OUTBOX, f"{member.name}/{account.name}/", debit, 0, by)
+        reason = _reason(f"to shard {request.to_shard}", request.reason)
+        return MoveFunds(account.account_id, -amount, write, asset, reason=reason, **by)
+
+    def _check_other(self, name: str, field: str, own: str) -> None:
+        others = [other for other in self._shards.entries() if other != own]
+        if not others:
+            raise ClientFault(
+                "CANNOT_MOVE", "this venue has no second shard; see `exctl shard add`"
+            )
+        if name not in others:
+            raise check.fault(field, f"{name[:40]!r} is not another shard: {', '.join(others)}")
+
+    def _page(
+        self, request: Any, where: tuple[str, str], kind: type[T], row: Callable[[str, T], Any]
+    ) -> tuple[list[Any], str]:
+        (namespace, prefix), size = where, page_size(request.page_size)
+        after = decode_named_token(request.page_token, namespace, prefix)[1] or prefix
+        later = (key for key, _ in self._records.items(namespace, after))
+        keys = list(islice(takewhile(lambda key: key.startswith(prefix), later), size))
+        values = ((key, self._records.decoded(namespace, key, kind)) for key in keys)
+        token = encode_page_token(0, namespace, prefix, name=keys[-1]) if len(keys) == size else ""
+        return [row(key, value) for key, value in values if value], token
+
+
+def _write(namespace: str, key: str, value: object, version: int, by: Signature) -> PutRecord:
+    return PutRecord(version, namespace, key, msgspec.json.encode(value), **by)
+
+
+def _amount(text: str) -> int:
+    if amount := cash_bound(text, "amount"):
+        return amount
+    raise check.fault("amount", "must be above 0")
+
+
+def _reason(what: str, given: str) -> str:
+    text = f"{what}: {check.text(given, 'reason')}" if given else what
+    return text.encode()[:TEXT_MAX].decode(errors="ignore")
+
+
+def _move(symbol: str, move: Move) -> pb.SymbolMove:
+    return pb.SymbolMove(
+        symbol=symbol,
+        number=move.number,
+        from_shard=move.from_shard,
+        to_shard=move.to_shard,
+        state=move.state,
+        problem=move.problem,
+    )

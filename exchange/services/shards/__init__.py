@@ -1,0 +1,1 @@
+"""Finishes transfers and moves between shards."""

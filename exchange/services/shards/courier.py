@@ -1,0 +1,92 @@
+"""Watches every shard's outbox and the requested moves, and carries each to its end.
+
+It keeps no state. Each outbox, pair of shards and move has its own task, so a shard that is down
+holds up only what concerns it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from itertools import groupby
+
+import msgspec
+
+from exchange.api.v1.shard_transfer_service_pb2 import FundsInFlight
+from exchange.client import AsyncClient, ClientError
+from exchange.client.errors import RefusedError
+from exchange.client.symbol_move import finish_move
+from exchange.model.shard_moves import MOVES, RUNNING, Move
+
+ROUND_S = 0.25
+DIRECTORY_ROUNDS = 20
+ATTENDED_S = 5.0
+"""A move whose requester carries it out is left alone for this long."""
+
+
+async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
+    """Run until cancelled. `client` may point at any shard."""
+    async with asyncio.TaskGroup() as group:
+        courier = _Courier(client, alarm, group)
+        while True:
+            courier.start("directory", client.refresh_shards)
+            for _ in range(DIRECTORY_ROUNDS):
+                await asyncio.sleep(ROUND_S)
+                for name in client.shard_directory.shards:
+                    courier.start(f"outbox of {name}", partial(courier.read_outbox, name))
+                courier.start("moves", courier.read_moves)
+
+
+class _Courier:
+    def __init__(
+        self, client: AsyncClient, alarm: Callable[[str, str], None], group: asyncio.TaskGroup
+    ) -> None:
+        self._client, self._alarm, self._group = client, alarm, group
+        self._running: set[str] = set()
+
+    def start(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+        """Start work unless it still runs. Its error is an alarm, until it next succeeds."""
+
+        async def run() -> None:
+            try:
+                await work()
+            except ClientError as error:
+                self._alarm(name, f"{name}: {error.message}")
+            else:
+                self._alarm(name, "")
+            self._running.remove(name)
+
+        if name not in self._running:
+            self._running.add(name)
+            self._group.create_task(run())
+
+    async def read_outbox(self, name: str) -> None:
+        rows = await self._client.pinned(name).outbox()
+        for target in self._client.shard_directory.shards:
+            bound = [row for row in rows if row.to_shard == target]
+            self.start(f"funds from {name} to {target}", partial(self._credit, bound))
+
+    async def _credit(self, rows: Sequence[FundsInFlight]) -> None:
+        refusals = []
+        for _, of_account in groupby(rows, key=lambda row: (row.member, row.account)):
+            try:
+                await self._client.credit_funds(of_account)
+            except RefusedError as error:  # such as an account that the mirror has yet to copy
+                refusals.append(error)
+        if refusals:
+            raise refusals[0]
+
+    async def read_moves(self) -> None:
+        for move in await self._client.moves():
+            if move.state == RUNNING:
+                self.start(f"move of {move.symbol}", partial(self._move, move.symbol))
+            else:
+                self._alarm(f"move of {move.symbol}", "")
+
+    async def _move(self, symbol: str) -> None:
+        home = self._client.pinned(self._client.shard_directory.home)
+        record = await home.get_record(MOVES, symbol)
+        if record and msgspec.json.decode(record.value, type=Move).is_attended:
+            await asyncio.sleep(ATTENDED_S)
+        await finish_move(self._client, symbol)
