@@ -247,6 +247,8 @@ def replay(
 
         archive, last_ns = Archive(files), time.time_ns() if end is None else end - 1
         image = archive.opening(start or 0, last_ns, progress)
+        if wait_for:  # nobody can subscribe to a symbol that is not listed yet
+            image = archive.with_listings(image, last_ns)
 
         async def serve() -> None:
             server = Replay(image)

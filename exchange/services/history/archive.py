@@ -13,7 +13,8 @@ import pyarrow as pa
 from exchange.errors import OperatorFault
 from exchange.feeds.public_market import MarketImage, PublicMarket
 from exchange.model.batch import EventBatch
-from exchange.model.event import Accepted
+from exchange.model.codec import encode_event
+from exchange.model.event import Accepted, InstrumentChanged
 from exchange.model.event_scan import kinds_of
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
@@ -101,6 +102,19 @@ class Archive:
         for batches in self.after(market.seq, ts_ns, progress):
             market.apply(batches)
         return market
+
+    def with_listings(self, image: MarketImage, end_ns: int) -> MarketImage:
+        """An image that already lists the instruments added up to a time."""
+        known = {one.instrument_id for one in PublicMarket(image).directory.instruments()}
+        events, listings = list(image.events), kinds_of(InstrumentChanged)
+        for batch in chain.from_iterable(self.after(image.seq, end_ns)):
+            for *_, event in batch.of_kinds(listings):
+                if isinstance(event, InstrumentChanged) and (
+                    event.instrument.instrument_id not in known
+                ):
+                    known.add(event.instrument.instrument_id)
+                    events.append(encode_event(event, 0))
+        return msgspec.structs.replace(image, events=events)
 
     def opening(self, start_ns: int, end_ns: int, progress: Progress = iter) -> MarketImage:
         """The market just before a period, or at the first order if the period starts earlier."""

@@ -82,11 +82,14 @@ def test_refusals(exctl, line, text, tmp_path, monkeypatch):
     assert not list(tmp_path.iterdir())
 
 
-def test_a_replay_serves_the_live_api(up):
+def test_a_replay_serves_the_live_api(exctl, up):
+    exctl("instrument", "add", "LATE", "--tick", "0.01")
     words = f"-m cli.exctl --endpoints {up.endpoint} -o json history replay --speed 5x --wait-for 1"
     with subprocess.Popen([sys.executable, *words.split()], stdout=subprocess.PIPE) as replay:
         try:
             endpoint = json.loads(replay.stdout.readline())["endpoint"]
+            with Client(endpoint) as client:
+                assert not client.order_book("LATE").asks
             with Client(endpoint) as client, client.trades("ABC") as trades:
                 assert [next(trades), next(trades)] == up.trades
                 assert client.order_book("ABC").asks[0].qty == 6
