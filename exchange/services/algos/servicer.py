@@ -31,6 +31,7 @@ from exchange.services.runtime import Context, Principal
 LIVE_MAX = 5000
 ROWS_MAX = 1000
 AMENDMENTS_KEPT = 16
+CURVE_BUCKET = "5m"
 _NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account"})
 
 
@@ -51,7 +52,7 @@ class AlgoServicer:
         account, given = await self._account(who, request.account), _given(request)
         key = _digest(who.member, who.account, request.request_id)
         digest = _digest(instrument.instrument_id, account, given)
-        volumes = await self._volumes(instrument, request.strategy)
+        volumes = await self._volumes(instrument, request.strategy, time.time_ns())
         seq = (await self._ctx.shard_of(instrument.symbol).client.status()).last_seq
         ticket = await desk.archive.get("parents", key, Ticket)
         if key in desk.jobs:
@@ -83,7 +84,9 @@ class AlgoServicer:
         if not changes:
             raise invalid("qty", "or limit, duration or participation is required")
         instrument, key = self._desk.instrument(ticket), _digest(request.request_id, changes)
-        volumes = await self._volumes(instrument, ticket.parent.terms.strategy)
+        volumes = await self._volumes(
+            instrument, ticket.parent.terms.strategy, ticket.parent.start_ns
+        )
 
         def amend(parent: Parent) -> None:
             if not request.request_id or key not in ticket.amendments:
@@ -286,17 +289,22 @@ class AlgoServicer:
                 f"at most {most} parents of a member and {LIVE_MAX} in all may be live; cancel one",
             )
 
-    async def _volumes(self, instrument: Instrument, strategy: str) -> list[int]:
+    async def _volumes(self, instrument: Instrument, strategy: str, start_ns: int) -> list[int]:
+        """Past volume by time of day. Without the parent's own period, which is incomplete."""
+        if word(strategy) != "vwap":
+            return []
+        client, symbol = self._ctx.client, instrument.symbol
         try:
-            return (
-                await self._ctx.client.volume_curve(instrument.symbol)
-                if word(strategy) == "vwap"
-                else []
-            )
+            volumes = await client.volume_curve(symbol, CURVE_BUCKET)
+            since = await client.candles(symbol, CURVE_BUCKET, start_ns=start_ns, adjusted=True)
         except ClientError as error:
             raise ClientFault(
                 "FAILED_PRECONDITION", f"vwap needs a volume curve: {error.message}"
             ) from None
+        for candle in since:
+            at = candle.start_ns % DAY_NS * len(volumes) // DAY_NS
+            volumes[at] = max(volumes[at] - int(candle.volume), 0)
+        return volumes
 
     async def _close(self, symbol: str, day: int) -> int:
         try:

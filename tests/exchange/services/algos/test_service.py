@@ -73,6 +73,16 @@ async def test_halts_and_kill_switches(tmp_path):
         await other.until(key, state="canceled", filled_qty="0")
 
 
+async def test_todays_trades_do_not_bend_a_vwap_schedule(tmp_path):
+    async with venue(tmp_path, "algos", "marketdata") as v:
+        alice = Algos(v.client("alice"))
+        await v.client("bob").submit_order("ABC", "sell", 500, "100")
+        await alice.client.submit_order("ABC", "buy", 10, "100")
+        await v.caught_up()
+        key = await alice.submit("vwap", 100, duration="2h", interval="1h")
+        await alice.until(key, filled_qty="50")
+
+
 async def test_a_released_kill_switch_does_not_cancel_a_later_parent(tmp_path):
     async with venue(tmp_path, "algos") as v:
         alice, target = Algos(v.client("alice")), kill_target("member", member="alice")
