@@ -1,0 +1,85 @@
+"""`exchange up --shards` and `exctl` on it, as real processes."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+import tomllib
+
+import pytest
+
+from cli.local.local_exchange import running
+from tests.cli.conftest import Exctl, Up, exchange
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+
+
+def up(data, *options):
+    return exchange("up", "--detach", "--no-services", "--data", str(data), *options, timeout=240)
+
+
+@pytest.fixture(scope="module")
+def venue(tmp_path_factory):
+    data = tmp_path_factory.mktemp("shards") / "data"
+    try:
+        done = up(data, "--shards", "2", "--single", "--port", "0")
+        assert done.returncode == 0, done.stderr
+        yield Up(data)
+    finally:
+        pid = running(data).pid
+        os.kill(pid, signal.SIGKILL)  # `down` must then find the shards by itself
+        until(lambda: running(data) is None)
+        exchange("down", "--data", str(data))
+    assert not any(running(path) for path in data.glob("shards/*/"))
+
+
+def until(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def test_symbols_are_placed_as_asked_and_exported_with_their_shard(venue, tmp_path):
+    exctl = Exctl(venue.endpoint)
+    (tmp_path / "new.csv").write_text("symbol,tick_size,shard\nAAA,0.01,s1\nBBB,0.01,\n")
+    exctl("instrument", "import", str(tmp_path / "new.csv"), "--shard", "s2")
+    exctl("instrument", "add", "CCC", "--tick", "0.01", "--shard", "s1")
+    assert "there are s1, s2" in exctl("--shard", "s9", "book", "ABC", code=1).stderr
+
+    listed = {row["name"]: row["symbols"] for row in exctl.json("shard", "list")["shards"]}
+    assert listed == {"s1": ["AAA", "ABC", "BTC-USD", "CCC"], "s2": ["BBB", "XYZ"]}
+    exported = exctl("export").stdout
+    rows = tomllib.loads(exported)["instruments"]
+    assert [row["symbol"] for row in rows if row["shard"] == "s2"] == listed["s2"]
+    assert "no changes" in exctl("apply", "-f", "-", stdin=exported).stderr
+    assert list(exctl.json("status")["shards"]) == ["s1", "s2"]
+    assert "shards" not in exctl.json("--shard", "s2", "status")
+
+
+def test_a_shard_that_is_down_is_named_and_loses_nothing(venue):
+    exctl, home = Exctl(venue.endpoint), venue.data / "shards" / "s1"
+    exctl("order", "submit", "--member", "bob", "--cl-ord-id", "b", "ABC", "buy", "1", "90")
+    killed = running(home).pid
+    os.kill(killed, signal.SIGKILL)
+    until(lambda: (again := running(home)) and again.pid != killed and again.endpoint)
+    assert exchange("down", "--data", str(home)).returncode == 0
+
+    exctl("order", "submit", "--member", "alice", "XYZ", "buy", "1", "20")
+    assert "shard s1 IS DOWN" in exctl("status", code=5).stderr
+    halted = exctl("--timeout", "3", "halt", "--market", "--reason", "test", "--yes", code=3)
+    assert "XYZ" in halted.stdout
+    assert "not confirmed by shard s1" in halted.stderr
+
+    assert "shard s1 had stopped and runs again" in up(venue.data).stdout
+    until(lambda: "halted" in exctl("instrument", "show", "ABC").stdout)
+    assert "new" in exctl("order", "show", "--member", "bob", "b").stdout
+
+
+def test_a_directory_keeps_its_form(tmp_path):
+    (tmp_path / "shards.json").write_text(
+        '{"single": false, "shards": [{"name": "s1", "port": 0}, {"name": "s2", "port": 0}]}'
+    )
+    assert "none can be removed" in up(tmp_path, "--shards", "1").stderr
+    assert "without --single" in up(tmp_path, "--single").stderr
