@@ -53,7 +53,6 @@ class App:
     def __init__(self, ctx: click.Context) -> None:
         self._meta = ctx.meta
         self._params = ctx.params
-        self._placement = ""
         self.is_strict = False
         self.unconfirmed: dict[str, str] = {}
 
@@ -79,10 +78,10 @@ class App:
         click.get_current_context().call_on_close(runner.close)
         return runner
 
-    def place_on_shard(self) -> None:
-        """Let --shard name where new symbols go, rather than the only shard to talk to."""
-        self._placement = self.connection.shard or ""
-        self.connection = replace(self.connection, shard=None)
+    def take_shard(self) -> str:
+        """--shard as the place for new symbols, rather than the only shard to talk to."""
+        name, self.connection = self.connection.shard, replace(self.connection, shard=None)
+        return name or ""
 
     def run(self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None) -> R:
         """What `work` gives with a client; ends the command with its exit code on an error."""
@@ -93,9 +92,6 @@ class App:
                 shards = client.shard_directory
                 shards.missing = None if self.is_strict else self.unconfirmed
                 try:
-                    if self._placement:
-                        await client.shard(self._placement)
-                        shards.placement = self._placement
                     return await work(client)
                 except ClientError as error:
                     typed = {**self._params, "caller": member or self.connection.member}

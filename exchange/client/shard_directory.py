@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable
 
 from exchange.api.v1.shard_service_pb2 import Shard
@@ -21,7 +22,7 @@ class ShardDirectory:
         recent: the shard of each recent client order id.
         services: the endpoints of services that run per shard, by shard and name.
         unconfirmed: shards that have not confirmed a change made through this client, and why.
-        placement: the shard for new symbols; "" = the home shard chooses.
+        locating: the waits for symbols that are being moved.
         missing: if set, lists and commands for all shards return what the others answered, and note
             here the shards that did not, instead of raising.
     """
@@ -34,7 +35,7 @@ class ShardDirectory:
         self._older: dict[str, str] = {}
         self.services: dict[tuple[str, str], tuple[str, ...]] = {}
         self.unconfirmed: dict[str, str] = {}
-        self.placement = ""
+        self.locating: dict[str, asyncio.Task[bool]] = {}
         self.missing: dict[str, str] | None = None
 
     def load(self, shards: Iterable[Shard]) -> None:

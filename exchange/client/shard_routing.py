@@ -7,9 +7,11 @@ it costs no call there. A venue with more refuses with STALE_DIRECTORY, before i
 from __future__ import annotations
 
 import asyncio
+import copy
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 import grpc
 from google.protobuf.message_factory import GetMessageClass
@@ -29,7 +31,8 @@ from exchange.client.errors import (
 )
 from exchange.client.retry import Attempts
 from exchange.client.shard_calls import ShardCalls, first_answer
-from exchange.model.enums import KillScope
+from exchange.model.enums import InstrumentStatus, KillScope, OrdStatus
+from exchange.model.reject import TEXT, RejectReason
 from exchange.model.shards import (
     ALREADY_SO,
     HOME_ONLY,
@@ -41,12 +44,15 @@ from exchange.model.shards import (
 )
 
 REDIRECT_S_FIRST, REDIRECT_S_MAX = 0.005, 0.1
+MOVE_POLL_S = 0.02
 PREVIEW_S = 1.0
 NO_PREVIEW = Fault("UNAVAILABLE", "NOT_REACHED", "it did not answer")
 ADDITIONS = ("Create", "Rotate", "Invite", "Put", "DeleteRecord", "Decide")
 """Changes that succeed although a shard is down: the mirror adds them there later."""
 
 Sent = tuple[Any, int]
+Change = TypeVar("Change", orders.CancelOrder, orders.ReplaceOrder)
+SYMBOL_MOVED = RejectReason.SYMBOL_MOVED.value
 
 
 @dataclass(frozen=True, slots=True)
@@ -242,20 +248,64 @@ class ShardRouting(ShardCalls):
         order, directory = rpc.request.order, self.shard_directory
         directory.trim()
         directory.recent[order.cl_ord_id] = directory.owner(order.symbol)
-        return await self._by_symbol(order.symbol, rpc)
+        sent = await self._by_symbol(order.symbol, rpc)
+        if has_moved(sent[0]) and await self.locate(order.symbol):
+            directory.recent[order.cl_ord_id] = directory.owner(order.symbol)
+            return await self._by_symbol(order.symbol, rpc)
+        return sent
 
     async def _change(self, rpc: Rpc) -> Sent:
         change = rpc.request.cancel if rpc.name == "CancelOrder" else rpc.request.replace
         name = await self.shard_of_change(change)
         self.shard_directory.trim()
         self.shard_directory.recent[change.cl_ord_id] = name
-        return await self.on(name, rpc)
+        sent = await self.on(name, rpc)
+        if has_moved(sent[0]) and (again := await self.redirect(change, sent[0].reports[0])):
+            rpc = rpc.changed(**{"cancel" if rpc.name == "CancelOrder" else "replace": again})
+            return await self.on(await self.shard_of_change(again), rpc)
+        return sent
+
+    async def locate(self, symbol: str) -> bool:
+        """Wait for the end of a symbol's move; returns False if the timeout ends first."""
+        waiting = self.shard_directory.locating
+        if symbol not in waiting:  # one poll for all the orders that wait
+            waiting[symbol] = asyncio.create_task(self._locate(symbol), name="locate")
+            waiting[symbol].add_done_callback(lambda _: waiting.pop(symbol))
+        return await asyncio.shield(waiting[symbol])
+
+    async def _locate(self, symbol: str) -> bool:
+        ask = Rpc("reference_data", "GetInstrument", GetInstrumentRequest(symbol=symbol))
+        with suppress(TimeoutError, ClientError, RuntimeError):  # the last: closed meanwhile
+            async with asyncio.timeout(self.timeout_s):
+                while True:
+                    answer, _ = await self.following(lambda: self._by_symbol(symbol, ask))
+                    if answer.instrument.status != InstrumentStatus.MOVED:
+                        return True
+                    await asyncio.sleep(MOVE_POLL_S)
+        return False
+
+    async def redirect(self, change: Change, rejection: orders.ExecutionReport) -> Change | None:
+        """The cancel or replace to send after SYMBOL_MOVED, or None if the rejection stands."""
+        directory, again = self.shard_directory, copy.copy(change)
+        if change.order_id:  # the order has a new id there
+            ask = Rpc("orders", "GetOrder", orders.GetOrderRequest(order_id=change.order_id))
+            old = (await self.on(directory.of_id(change.order_id), ask))[0].order
+            again.order_id, again.orig_cl_ord_id = 0, old.cl_ord_id
+        if rejection.ord_status != OrdStatus.CANCELED.value:  # it had ended before the move
+            rejection.reject_reason = cast("Any", RejectReason.TOO_LATE.value)
+            rejection.text = TEXT[RejectReason.TOO_LATE]
+            return None
+        if not await self.locate(rejection.symbol):
+            return None
+        directory.recent[again.orig_cl_ord_id] = directory.owner(rejection.symbol)
+        directory.recent[again.cl_ord_id] = directory.owner(rejection.symbol)
+        return again
 
     async def _get_order(self, rpc: Rpc) -> Sent:
         request = rpc.request
-        if request.order_id or not request.cl_ord_id:
-            return await self.on(self.shard_directory.of_id(request.order_id), rpc)
-        return (await self.find_order(request.cl_ord_id, request.member))[1]
+        if request.cl_ord_id and not request.order_id:
+            return (await self.find_order(request.cl_ord_id, request.member))[1]
+        return await self.on(self.shard_directory.of_id(request.order_id), rpc)
 
     async def _by_trade(self, rpc: Rpc) -> Sent:
         return await self.on(self.shard_directory.of_id(rpc.request.trade_id), rpc)
@@ -371,6 +421,13 @@ class ShardRouting(ShardCalls):
             noted |= shards
 
     async def _quote(self, rpc: Rpc) -> Sent:
+        """Quotes of a symbol that has moved stay rejected, and the next ones find it."""
+        sent = await self._quote_parts(rpc)
+        moved = {one.reports[0].symbol for one in sent[0].results if has_moved(one)}
+        await asyncio.gather(*map(self.locate, moved))
+        return sent
+
+    async def _quote_parts(self, rpc: Rpc) -> Sent:
         request, directory = rpc.request, self.shard_directory
         owners = [directory.owner(entry.symbol) for entry in request.entries]
         if len(set(owners)) <= 1:
@@ -390,7 +447,6 @@ class ShardRouting(ShardCalls):
 
     async def place(self, instruments: Sequence[Any], shard: str = "") -> list[str]:
         """Assign shards to instruments that are about to be listed; `shard` "" = automatically."""
-        shard = shard or self.shard_directory.placement
         rows = [
             SymbolPlacement(symbol=one.symbol or "?", shard=shard, near=one.option.underlying)
             for one in instruments
@@ -430,6 +486,11 @@ class ShardRouting(ShardCalls):
                 message = f"{request.new_symbol} is listed on another shard"
                 raise RefusedError(Fault("ALREADY_EXISTS", "SYMBOL_EXISTS", message))
         return await self._by_symbol(request.instrument.symbol, rpc)
+
+
+def has_moved(answer: Any) -> bool:
+    """Whether an order command was rejected because its symbol moves or has moved."""
+    return bool(answer.reports) and answer.reports[0].reject_reason == SYMBOL_MOVED
 
 
 async def _all(calls: Any) -> list[Sent]:

@@ -15,7 +15,7 @@ from exchange.client.commands import Command
 from exchange.client.errors import ClientError, RefusedError, UnavailableError
 from exchange.client.order_session import OrderSession
 from exchange.client.shard_calls import first_answer
-from exchange.client.shard_routing import REDIRECT_S_MAX, ShardRouting
+from exchange.client.shard_routing import SYMBOL_MOVED, ShardRouting
 from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD
 
 Results = list[pb.CommandResult]
@@ -91,7 +91,7 @@ class RoutedSession(OrderSession):
             elif not isinstance(command, pb.MassCancel):
                 name = recent[command.cl_ord_id] = await self._client.shard_of_change(command)
             elif command.symbol:
-                name = owners.get(command.symbol, home)
+                name = recent[command.cl_ord_id] = owners.get(command.symbol, home)
             else:
                 for positions in found.values():
                     positions.append(position)
@@ -130,19 +130,40 @@ class RoutedSession(OrderSession):
     ) -> Results:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._client.timeout_s
-        results, pause_s = await _in_order(len(batch), parts), 0.0
-        while loop.time() < deadline:
-            again = [at for at, one in enumerate(results) if _is_misrouted(one)]
-            if not again:
-                break
-            await asyncio.sleep(pause_s)
-            await self._client.refresh_shards()
+        results = await _in_order(len(batch), parts)
+        while loop.time() < deadline and (again := await self._misrouted(batch, results)):
             async with self._posting:
-                parts = await self._post([batch[at] for at in again])
+                parts = await self._post(list(again.values()))
             for at, result in zip(again, await _in_order(len(again), parts), strict=True):
                 results[at] = result
-            pause_s = REDIRECT_S_MAX
         return results
+
+    async def _misrouted(self, batch: list[Command], results: Results) -> dict[int, Command]:
+        """The commands to send again, by position, once the directory has been corrected."""
+        client, again = self._client, dict[int, Command]()
+        directory = client.shard_directory
+        located: dict[str, bool] = {}
+        for at, result in enumerate(results):
+            reports = result.reports
+            if reports and reports[0].reject_reason != SYMBOL_MOVED:
+                continue
+            command = batch[at]
+            if isinstance(command, pb.CancelOrder | pb.ReplaceOrder):
+                if reports and (change := await client.redirect(command, reports[0])):
+                    again[at] = change
+                continue
+            # A mass cancel on a symbol's former shard succeeds, and cancels nothing.
+            is_idle = result.HasField("mass_cancel_report") and bool(command.symbol)
+            if reports or is_idle or result.fault.reason == WRONG_SHARD:
+                symbol = command.symbol
+                if symbol not in located:
+                    located[symbol] = await client.locate(symbol)
+                is_same = is_idle and directory.of_order(command.cl_ord_id) == directory.owner(
+                    symbol
+                )
+                if located[symbol] and not is_same:
+                    again[at] = command
+        return again
 
     def _lane(self, name: str) -> asyncio.Task[OrderSession]:
         """The session on a shard. One that failed is opened again, if reconnecting is allowed."""
@@ -203,10 +224,6 @@ def _joined(first: pb.CommandResult, other: pb.CommandResult) -> pb.CommandResul
     first.omitted_count += other.omitted_count
     first.mass_cancel_report.canceled_count += other.mass_cancel_report.canceled_count
     return first
-
-
-def _is_misrouted(result: pb.CommandResult) -> bool:
-    return result.HasField("fault") and result.fault.reason == WRONG_SHARD
 
 
 def _look(task: asyncio.Task[Any]) -> None:

@@ -19,12 +19,14 @@ from exchange.client.errors import (
     RefusedError,
     UnavailableError,
 )
-from exchange.client.shard_routing import REDIRECT_S_MAX, ShardRouting
+from exchange.client.shard_routing import REDIRECT_S_MAX, SYMBOL_MOVED, ShardRouting
 from exchange.client.streams import messages_of
+from exchange.model.enums import CancelReason, ExecType
 from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD
 
 SEQ_BITS = 64
 SEQ_MASK = (1 << SEQ_BITS) - 1
+MOVED, NEW = CancelReason.MOVED.value, ExecType.NEW.value
 BEGIN_S = 2.0
 """A merged stream begins without a shard that has not answered by then, and adds it later."""
 
@@ -39,9 +41,25 @@ class Positioned:
 
     def __init__(self, message: Any, seq: int) -> None:
         self._message, self.seq = message, seq
+        self.reports = _without_moves(message.reports)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._message, name)
+
+
+def _without_moves(reports: Sequence[Any]) -> list[Any]:
+    """Of a moved order only the restatement stays. The client retries what a move rejects."""
+    moved = {row.order_id for row in reports if row.cancel_reason == MOVED}
+    return [
+        row
+        for row in reports
+        if row.reject_reason != SYMBOL_MOVED
+        and not (row.order_id in moved and (row.exec_type == NEW or _is_moved_away(row)))
+    ]
+
+
+def _is_moved_away(report: Any) -> bool:
+    return (report.exec_type, report.cancel_reason) == (ExecType.CANCELED, MOVED)
 
 
 async def routed_messages(
@@ -103,6 +121,7 @@ class _Merge:
         shards = client.shard_directory.shards
         self._symbols = client.split(symbols) or {name: [] for name in shards}
         self._shifts = {name: SEQ_BITS * shards[name].number for name in self._symbols}
+        self._end = 1 << SEQ_BITS * len(shards)  # shards added later then begin at 1
         self._queue: asyncio.Queue[tuple[str, Any]] = asyncio.Queue(len(self._symbols))
         self._down: set[str] = set()
 
@@ -122,7 +141,7 @@ class _Merge:
             while True:
                 name, message = first.pop(0) if first else await self._next()
                 positions[name] = message.seq + 1
-                packed = sum(seq << self._shifts[own] for own, seq in positions.items())
+                packed = self._end + sum(seq << self._shifts[own] for own, seq in positions.items())
                 yield Positioned(message, packed - 1) if self._is_history else message
         finally:
             for task in tasks:
@@ -138,7 +157,10 @@ class _Merge:
             raise InvalidRequestError(Fault("INVALID_ARGUMENT", "SHARD_REQUIRED", message))
         if start_seq <= 1:
             return dict.fromkeys(self._shifts, start_seq)
-        return {name: start_seq >> shift & SEQ_MASK for name, shift in self._shifts.items()}
+        return {
+            name: start_seq >> shift & SEQ_MASK if start_seq >> shift else 1
+            for name, shift in self._shifts.items()
+        }
 
     async def _first_messages(self) -> list[tuple[str, Any]]:
         found = [await self._next()]

@@ -21,15 +21,20 @@ from exchange.venue.state import for_each, read_details, read_state
 BATCH = 200
 
 
-async def plan(client: AsyncClient, source: Source) -> Changes:
-    """What would change; nothing is sent. Raises OperatorFault listing the file's errors."""
+async def plan(client: AsyncClient, source: Source, shard: str = "") -> Changes:
+    """What would change; nothing is sent. Raises OperatorFault listing the file's errors.
+
+    `shard` is for the new instruments that name none.
+    """
     venue, state = source.venue, await read_state(client)
     keys = {key for entry in (venue.instrument_defaults, *venue.instruments) for key in entry}
     if venue.schedules or venue.day_ends is not None or keys & {"rules", "dark"}:
         await read_details(client, state)
     changes = Changes(client, state)
     sections: dict[str, Callable[[Changes, Values], None]] = {
-        "instruments": partial(plan_instrument, defaults=venue.instrument_defaults),
+        "instruments": partial(
+            plan_instrument, defaults=venue.instrument_defaults, default_shard=shard
+        ),
         "fees": plan_fees,
         "members": plan_member,
         "accounts": plan_account,

@@ -38,7 +38,9 @@ class _AnyUnderlying(Directory):
 _DIRECTORY = _AnyUnderlying()
 
 
-def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
+def plan_instrument(
+    changes: Changes, entry: Values, defaults: Values, default_shard: str = ""
+) -> None:
     """Create or update an instrument with its rules. Raises FieldError."""
     entry, defaults = dict(entry), dict(defaults)
     rules, dark = (table(defaults, key) | table(entry, key) for key in ("rules", "dark"))
@@ -61,8 +63,8 @@ def plan_instrument(changes: Changes, entry: Values, defaults: Values) -> None:
         if underlying.currency != new.currency:
             raise FieldError({"currency": f"must be the underlying's, {underlying.currency}"})
     check(lambda: instrument_of(new, _DIRECTORY), entry)
-    if shard:
-        _plan_shard(changes, symbol, shard, is_new=old is None)
+    if shard or (default_shard and old is None):
+        _plan_shard(changes, symbol, shard or default_shard, is_new=old is None)
     if old is None:
         _create(changes, new, entry)
     else:

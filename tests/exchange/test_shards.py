@@ -268,3 +268,38 @@ async def test_ouch_names_the_right_shard(tmp_path):
         )
         here.close()
         there.close()
+
+
+async def test_a_client_follows_its_orders_through_a_move(tmp_path):
+    async with sharded(tmp_path) as rig:
+        clients = [rig.client("alice") for _ in range(5)]  # each learns of the move by itself
+        ids = [
+            (await x.submit_order("ABC", "buy", 1, "90", cl_ord_id=f"o{n}")).order_id
+            for n, x in enumerate(clients)
+        ]
+        by_id, by_name, entering, in_session, in_mass = clients
+        await rig.client("bob").submit_order("ABC", "sell", 1, "90")
+        async with (
+            by_id.executions() as reports,
+            in_session.order_session() as session,
+            in_mass.order_session() as other,
+        ):
+            await rig.admin.move_symbol("ABC", "s2")
+            restated = [await anext(reports) for _ in range(4)]
+            assert {row.exec_type for row in restated} == {ExecType.RESTATED}
+
+            assert (await by_id.cancel_order(order_id=ids[0])).reject_reason.name == "TOO_LATE"
+            assert not (await by_id.cancel_order(order_id=ids[1])).is_rejected
+            assert not (await by_name.replace_order("o2", qty=2)).is_rejected
+            assert (await entering.submit_order("ABC", "buy", 1, "90", cl_ord_id="o4")).poss_dup
+            sent = await session.send([cancel_order("o3"), new_order("ABC", "buy", 1, "90")])
+            assert [one.reports[0].exec_type for one in sent] == [ExecType.CANCELED, ExecType.NEW]
+            (result,) = await other.send([mass_cancel(symbol="ABC")])
+            assert result.mass_cancel_report.canceled_count == 3
+        assert sorted(row.symbol for row in await rig.operator().list_instruments()) == [
+            "ABC",
+            "BTC-USD",
+            "XYZ",
+        ]
+        raw = rig.client("alice", routed=False)
+        assert await refusal(raw.submit_order("ABC", "buy", 1, 10**9)) == "WRONG_SHARD"

@@ -128,7 +128,7 @@ def add(
 
     if terms["tick_size"] is None:
         raise click.UsageError("--tick-size is required")
-    app.place_on_shard()
+    shard = app.take_shard()
     given = _given(terms)
     given.setdefault("qty_decimals", decimal_places(given.get("lot_size", "1")))
     scale = PriceScale.fitting(
@@ -143,7 +143,7 @@ def add(
             rules_version=app.run(lambda client: client.rules_version()),
         )
         new.max_order_qty = max(new.max_order_qty, most)
-    told = app.run(lambda client: client.create_instrument(new, request_id=request_id))
+    told = app.run(lambda client: client.create_instrument(new, request_id=request_id, shard=shard))
     _show(app, told.instrument)
     if asset_class == "crypto" and not new.base_asset:
         warn(

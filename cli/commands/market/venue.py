@@ -153,10 +153,12 @@ def _apply(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
     from exchange.venue.changes import Stage
 
     app.is_strict = True
-    app.place_on_shard()
+    shard = app.take_shard()
 
     async def work(client: AsyncClient) -> None:
-        changes = await plan(client, source)
+        if shard:
+            await client.shard(shard)  # refuses an unknown one
+        changes = await plan(client, source, shard)
         items = changes.items
         _show(app, items)
         for warning in changes.warnings:

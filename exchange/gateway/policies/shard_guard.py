@@ -30,6 +30,7 @@ from exchange.gateway.translate.field_checks import fault
 from exchange.model.codec import encode_command
 from exchange.model.enums import KillScope
 from exchange.model.record_store import ANY_VERSION, PutRecord
+from exchange.model.reject import RejectReason
 from exchange.model.shards import (
     ALREADY_SO,
     CONTROLS,
@@ -46,6 +47,11 @@ from exchange.model.shards import (
 HALTS = ("HaltTrading", "ResumeTrading")
 CONTROL_RPCS = (*HALTS, "EngageKillSwitch", "ReleaseKillSwitch", "EmergencyClose")
 LISTING_RPCS = ("CreateInstrument", "BatchCreateInstruments", "UpdateInstrument")
+SYMBOL_LISTS = {
+    "ListInstruments": ("instruments",),
+    "GetTradingStatus": ("statuses",),
+    "GetRiskSettings": ("fee_schedules", "volumes", "restrictions"),
+}
 UNROUTED_SERVICES = ("ShardService", "ShardTransferService", "EventService")
 
 
@@ -74,6 +80,10 @@ class ShardGuard:
             sharded = partial(self._control, name)
         elif name in LISTING_RPCS:
             sharded = partial(self._list, name, handler)
+        elif name == "SubmitOrder":
+            sharded = partial(self._submit, handler)
+        elif name in SYMBOL_LISTS:
+            sharded = partial(self._own_rows, SYMBOL_LISTS[name], handler)
         elif method.server_streaming and "symbol" in method.input_type.fields_by_name:
             sharded = partial(self._until_moved, method, handler)
 
@@ -106,6 +116,24 @@ class ShardGuard:
         else:
             for symbol in getattr(request, "symbols", ()):
                 shards.refuse_elsewhere(symbol)
+
+    async def _submit(self, handler: Handler, request: Any, call: Call) -> Any:
+        response = await handler(request, call)
+        if response.reports and response.reports[0].reject_reason == RejectReason.SYMBOL_MOVED:
+            self._shards.refuse_elsewhere(request.order.symbol)
+        return response
+
+    async def _own_rows(
+        self, fields: tuple[str, ...], handler: Handler, request: Any, call: Call
+    ) -> Any:
+        """A client that joins the lists of all shards must not see a moved symbol twice."""
+        response = await handler(request, call)
+        for field in fields if call.routing.isdecimal() else ():
+            rows = getattr(response, field)
+            for index in reversed(range(len(rows))):
+                if self._shards.is_elsewhere(rows[index].symbol):
+                    del rows[index]
+        return response
 
     async def _list(self, rpc: str, handler: Handler, request: Any, call: Call) -> Any:
         async with self.listing:
