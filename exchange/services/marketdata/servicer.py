@@ -19,6 +19,7 @@ from exchange.gateway.access.principal import readable_member_id
 from exchange.gateway.call import Call
 from exchange.gateway.translate.field_checks import LISTED_MAX, at_most, fault
 from exchange.gateway.translate.named import named_instrument
+from exchange.model.enums import InstrumentStatus
 from exchange.model.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
@@ -52,7 +53,9 @@ class ProductServicer:
         if not all(map(directory.instrument_by_symbol, symbols)):
             await self.catch_up()
         found = {named_instrument(directory, symbol) for symbol in symbols}
-        return sorted(found, key=lambda one: one.instrument_id) or directory.instruments()
+        return sorted(found, key=lambda one: one.instrument_id) or list(
+            filter(_is_here, directory.instruments())
+        )
 
     async def _number(self, symbol: str) -> int:
         return (await self._named([symbol]))[0].instrument_id
@@ -60,7 +63,7 @@ class ProductServicer:
     def _changed(self, numbers: Sequence[int], field: str, seen: int) -> list[list[Instrument]]:
         tickers, find = self._market.tickers, self._market.directory.instrument
         changed = (n for n in numbers or sorted(tickers) if getattr(tickers[n], field) > seen)
-        return _parts([one for one in map(find, changed) if one])
+        return _parts([one for one in map(find, changed) if one and _is_here(one)])
 
     def _followed(self, symbols: Sequence[str]) -> list[int]:
         at_most(len(symbols), LISTED_MAX, "symbols")
@@ -255,6 +258,10 @@ class ProductServicer:
         named = await self._named(request.symbols)
         found = await self._read(measure(self._market, one, config, now, qty) for one in named)
         return pb.GetMarketQualityResponse(seq=self._market.seq, instruments=found)
+
+
+def _is_here(instrument: Instrument) -> bool:
+    return instrument.status != InstrumentStatus.MOVED
 
 
 def positive_decimal(text: str, field: str) -> Decimal:

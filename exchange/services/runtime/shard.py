@@ -8,7 +8,6 @@ from contextlib import aclosing
 from functools import lru_cache
 from typing import Any, TypeVar
 
-from exchange.api.v1.order_service_pb2 import CommandResult
 from exchange.client import AsyncClient, SeqNotAvailableError, UnavailableError
 from exchange.client.errors import Fault
 from exchange.client.events import EventCursor, Page, Position
@@ -17,7 +16,7 @@ from exchange.feeds.directory import DIRECTORY_KINDS
 from exchange.gateway.access.key_auth import Delegation
 from exchange.gateway.access.principal import Principal
 from exchange.model.event_scan import Kinds
-from exchange.model.shards import WRONG_SHARD, id_base
+from exchange.model.shards import id_base
 from exchange.services.history.backfill import stored_pages
 from exchange.services.runtime.cluster_link import RETRY_S, STANDBY, ClusterLink
 from exchange.services.runtime.consumer import Consumer
@@ -215,8 +214,3 @@ async def while_up(shards: Sequence[Shard], work: Coroutine[Any, Any, T]) -> T |
         return task.result() if task.done() else None
     finally:
         task.cancel()
-
-
-def is_misrouted(result: CommandResult) -> bool:
-    """Whether a command had no effect because its symbol is on another shard or in transit."""
-    return result.HasField("fault") and result.fault.reason == WRONG_SHARD

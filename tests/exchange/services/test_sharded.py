@@ -32,7 +32,7 @@ ABC, XYZ = "35=D|55=ABC|54=1|40=2|38=10|44=100|11=", "35=D|55=XYZ|54=1|40=2|38=1
 async def both(path, *services, each=(), **options):
     """`each` are the services that run once per shard."""
     if "fix" in services:
-        options["config"] = {"fix": {"listen": f"127.0.0.1:{free_port()}"}}
+        options.setdefault("config", {})["fix"] = {"listen": f"127.0.0.1:{free_port()}"}
     async with sharded(path, *services, *each, **options) as v:
         if each:
             await v.shards["s2"].start_services(*each, config={"data_dir": "services-s2"})
@@ -168,6 +168,45 @@ async def test_one_web_endpoint_covers_both_shards(tmp_path):
         assert {row["phase"] for row in (await alice.get("/instruments"))["instruments"]} == {
             "HALTED"
         }
+
+
+async def test_the_services_follow_a_symbol_there_and_back(tmp_path):
+    config = {"web": {"listen": "127.0.0.1:0", "read_rate": 10_000}}
+    services = "fix", "web", "clearing", "identity"
+    async with both(tmp_path, *services, each=["marketdata"], config=config) as v:
+        v.url, desk, bob = v.endpoints["http"], Desk(tmp_path, v.admin, v.client), v.client("bob")
+        fix, http = await trader(v), await _http(v, "alice")
+        reports, book = await http.socket(), await http.socket()
+        await reports.subscribe("executions")
+        await book.subscribe("book", symbol="ABC")
+        await desk.cash("alice", "20000")
+        await v.admin.transfer_to_shard(
+            "USD", "19000", from_shard="s1", to_shard="s2", member="alice"
+        )
+        order = await fix.ask(ABC + "a|111=5", "150=0")
+        for left, shard in ((9, "s2"), (8, "s1")):
+            await v.admin.move_symbol("ABC", shard)
+            assert (await fix.expect("150=D|11=a|58=MOVED|111=5"))[37] != order[37]
+            await bob.submit_order("ABC", "sell", 1, "100")
+            await fix.expect(f"150=F|11=a|151={left}")
+            await book.next(lambda one, left=left: one["data"]["bids"] == [["100", str(left - 5)]])
+
+            async def is_quoted(left=left):
+                return (await bob.quotes("ABC"))[0].bid_qty == left - 5
+
+            await eventually(is_quoted)
+            assert len((await http.get("/market-data/tickers"))["tickers"]) == 3
+            await desk.reconcile()
+        await fix.ask("35=F|11=b|41=a", "150=4|14=2")
+        await fix.expect_nothing_more()
+        kinds = []
+        while "CANCELED" not in kinds:
+            kinds += [row["execType"] for row in (await reports.next())["data"]]
+        assert (kinds.count("NEW"), kinds.count("TRADE")) == (1, 2)
+        assert await desk.obligations(member="alice") == ["alice ABC 2 -200"]
+        assert await desk.entries("deposit") + await desk.entries("withdrawal") == ["alice 20000"]
+        kyc = await v.admin.service("identity", KycServiceStub)
+        assert not (await kyc.ListAmlAlerts(identity.ListAmlAlertsRequest())).alerts
 
 
 async def paged(http, path, rows, field):

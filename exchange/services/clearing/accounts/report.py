@@ -63,8 +63,8 @@ class Report:
 
     def closable(self, trade_id: int) -> set[str]:
         """The lots that were open just before a trade, on its other side."""
-        trade = self.history.trade(trade_id)
-        trades = [row for row in self.trades() if trade and row.number <= trade.number]
+        known = self.history.trade(trade_id)
+        trades = [row for row in self.trades() if known and row.number <= known.number]
         if not trades or (trade := trades.pop()).id != trade_id:
             return set()
         entries = [

@@ -25,7 +25,6 @@ class Market:
         self.phases = Stored(db, "phase", int, int)
         self.aliases = Stored(db, "alias", tuple[int, int], int)
         self.traded_on = Stored(db, "traded_on", int, int)
-        self.shard_phases = Stored(db, "shard_phase", tuple[int, int], int)
         self.marks = Stored(db, "mark", int, int)
         self.members = Stored(db, "member", int, str)
         self.accounts = Stored(db, "account", int, Account)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
-import msgspec
 from msgspec.structs import replace
 
 from exchange.errors import OperatorFault
 from exchange.model import event as ev
 from exchange.model import risk_event as risk
 from exchange.model.auction_event import ClosingPrice
+from exchange.model.enums import InstrumentStatus
 from exchange.model.instrument import Instrument
 from exchange.model.record_store import RecordChanged
-from exchange.model.shards import SYMBOLS, Placement
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.runtime.venue_directory import venue_id
 
@@ -24,29 +23,19 @@ def book_id(books: Books, shard: int, instrument_id: int) -> int:
 
 
 def listing(books: Books, shard: int, instrument: Instrument) -> Instrument | None:
-    """A shard's instrument with the books' ids; None if another shard trades it."""
+    """A shard's instrument with the books' ids; None if it has moved away."""
     market, own = books.market, (shard, instrument.instrument_id)
     if book_id(books, *own) not in market.instruments:
         for key, known in market.instruments.items():
             if known.symbol == instrument.symbol:
                 market.aliases.put(own, key)
+    if instrument.status == InstrumentStatus.MOVED:
+        return None
     key = book_id(books, *own)
-    if key not in market.instruments:
-        market.traded_on.put(key, shard)
+    market.traded_on.put(key, shard)
     underlying = book_id(books, shard, instrument.option.underlying_id)
     option = replace(instrument.option, underlying_id=underlying)
-    is_here = market.traded_on.get(key, 0) == shard
-    return replace(instrument, instrument_id=key, option=option) if is_here else None
-
-
-def place(books: Books, symbol: str, shard_name: str) -> None:
-    """Follow a symbol to the shard that trades it now."""
-    market, shard = books.market, books.shards.get(shard_name, 0)
-    for key, instrument in market.instruments.items():
-        if instrument.symbol == symbol:
-            market.traded_on.put(key, shard)
-            if (shard, key) in market.shard_phases:
-                market.phases.put(key, market.shard_phases[shard, key])
+    return replace(instrument, instrument_id=key, option=option)
 
 
 def translated(books: Books, shard: int, event: Any) -> ev.Event | None:
@@ -59,13 +48,7 @@ def translated(books: Books, shard: int, event: Any) -> ev.Event | None:
             instrument = listing(books, shard, event.instrument)
             result, is_news = replace(event, instrument=instrument), instrument is not None
         case ev.PhaseChanged() | ClosingPrice():
-            if isinstance(event, ev.PhaseChanged):
-                market.shard_phases.put((shard, key), event.phase)
             is_news = market.traded_on.get(key, 0) == shard
-        case RecordChanged(record=record):
-            if not shard and record.namespace == SYMBOLS and not event.deleted:
-                place(books, record.key, msgspec.json.decode(record.value, type=Placement).shard)
-            is_news = not shard
         case ev.MemberChanged(member=member) if shard:
             is_news = member.member_id not in market.members
         case ev.AccountChanged(account=account) if shard:
@@ -73,6 +56,6 @@ def translated(books: Books, shard: int, event: Any) -> ev.Event | None:
             if known and (known.member_id, known.name) != (account.member_id, account.name):
                 raise OperatorFault(f"account {account.account_id} differs on shard number {shard}")
             is_news = known is None
-        case risk.AccountLimitsChanged():
+        case risk.AccountLimitsChanged() | RecordChanged():
             is_news = not shard
     return result if is_news else None

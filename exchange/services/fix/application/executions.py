@@ -22,7 +22,7 @@ from exchange.client import (
     SeqNotAvailableError,
     UnavailableError,
 )
-from exchange.model.shards import shard_number
+from exchange.model.shard_transfer import SESSION_BITS
 from exchange.services.fix.application.commands import LiveOrder
 from exchange.services.fix.application.mass_cancel_parts import MassCancelParts, Part
 from exchange.services.fix.application.peer import Peer, newest_seq
@@ -33,6 +33,7 @@ from exchange.services.fix.protocol.codec import Message, timestamp
 from exchange.services.fix.protocol.session import State
 from exchange.services.fix.protocol.tags import Tag
 from exchange.services.runtime import Shard
+from exchange.services.runtime.moves import without_moves
 
 RETRY_S = 0.5
 LIVE_ORDERS_MAX = 50_000
@@ -112,7 +113,7 @@ class Executions:
             self.live.clear()
             self.reporter.forget()
             for session_id in list(self.order_sessions):
-                if shard_number(session_id) == shard.number:
+                if session_id >> SESSION_BITS == shard.number or not shard.name:
                     self.order_sessions.put(session_id, None)
         else:
             text = "the exchange no longer keeps all events since this session's last report"
@@ -125,7 +126,8 @@ class Executions:
         self.answered.set()
 
     async def _take(self, shard: Shard, page: pb.SubscribeExecutionsResponse) -> None:
-        peer, reports = self._peer, list(page.reports)
+        peer = self._peer
+        reports = without_moves(page.reports) if shard.name else list(page.reports)
         await peer.know({report.symbol for report in reports})
         originals = await self._originals(shard, reports)
         if peer.session.state is State.CLOSED and not peer.journal.unanswered:
@@ -269,6 +271,8 @@ class Executions:
 
     def _on_mass_cancel(self, shard: Shard, report: pb.MassCancelReport) -> None:
         peer, moment, key = self._peer, report.transact_time, report.cl_ord_id
+        if report.reject_reason == api.REJECT_REASON_SYMBOL_MOVED:  # the lane sends it again
+            return
         whole = self.conclude(key, shard, Part(report.canceled_count, report.poss_dup))
         if whole is None or (request := self.answer(key, whole.problem or report.text)) is None:
             return

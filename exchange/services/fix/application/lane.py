@@ -17,7 +17,7 @@ from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.protocol.codec import Message
 from exchange.services.runtime import Shard
-from exchange.services.runtime.shard import is_misrouted
+from exchange.services.runtime.moves import is_misrouted
 
 STALE_S = 30
 
@@ -132,7 +132,9 @@ class Lane:
             await asyncio.sleep(RETRY_S / 10)
             await self._peer.ctx.sync()
             for entry in filter(self._is_waiting, entries):
-                symbol = getattr(entry[1], "symbol", "") or entry[0].get(55, "")
+                order = self._executions.live.get(entry[0].get(41, ""))
+                named = getattr(entry[1], "symbol", "") or entry[0].get(55, "")
+                symbol = order.symbol if order else named
                 if symbol and self._unanswered.get(entry[0].raw, 0) > time.time() - STALE_S:
                     self._reroute(entry, symbol)
                 else:

@@ -18,6 +18,7 @@ from exchange.services.web.binance.endpoints import Json, Millis, endpoint, now_
 from exchange.services.web.binance.streams import DEPTH, topic_name
 from exchange.services.web.decoding import Limit, Name, Params
 from exchange.services.web.gateway import Call
+from exchange.services.web.market.monitor import is_any_live
 from exchange.services.web.market.public_views import levels_view
 from exchange.services.web.market.units import Market, decimal_text
 from exchange.services.web.problems import invalid
@@ -111,7 +112,7 @@ async def server_time(_: Call) -> Json:
 @endpoint("GET /sapi/v1/system/status")
 async def system_status(call: Call) -> Json:
     """Whether orders are taken."""
-    is_live = await call.gateway.monitor.is_live()
+    is_live = await is_any_live(call.gateway.monitors.values())
     return {"status": int(not is_live), "msg": "normal" if is_live else "system_maintenance"}
 
 

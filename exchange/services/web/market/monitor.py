@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import deque
+from collections.abc import Iterable
 
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import ClusterView
@@ -96,6 +97,11 @@ class Monitor:
             while self.samples[0].time_ms < time_ms - HISTORY_MS:
                 self.samples.popleft()
         self._previous = now, answer
+
+
+async def is_any_live(monitors: Iterable[Monitor]) -> bool:
+    """Whether any shard takes orders."""
+    return any(await asyncio.gather(*(each.is_live() for each in monitors)))
 
 
 def _ms(seconds: float) -> float:

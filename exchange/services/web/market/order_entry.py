@@ -15,7 +15,7 @@ from exchange.gateway.translate.status import REASONS
 from exchange.model.reject import RejectReason
 from exchange.model.shards import shard_number
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows
-from exchange.services.runtime.shard import is_misrouted
+from exchange.services.runtime.moves import is_misrouted
 from exchange.services.web.config import Config
 from exchange.services.web.problems import STATUSES, Problem, problem_of
 

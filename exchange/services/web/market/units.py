@@ -153,6 +153,13 @@ class Markets:
             raise Problem(status, "UNKNOWN_SYMBOL", detail, field="symbol")
         return matches[0]
 
+    async def moves(self, symbol: str, *, fresh: bool) -> int:
+        """How often a symbol has moved between shards."""
+        if fresh and self._ctx.is_sharded:
+            await self._ctx.sync()
+        placed = self._ctx.directory.shards.placement(symbol)
+        return placed.moves if placed else 0
+
     async def filter(self, symbol: str) -> str:
         """The listed spelling of a symbol that may be ""."""
         return (await self.get(symbol)).symbol if symbol else ""

@@ -114,7 +114,8 @@ async def get_cluster(call: Call) -> Cluster:
         nodes, name = view.nodes, shard.name
         unnamed = sorted(view.errors.keys() - {node.endpoint for node in nodes})
         alarms = [(endpoint, "does not answer") for endpoint in unnamed]
-        alarms += ((row.name, text) for row in (*nodes, *services) for text in row.alarms)
+        alarms += ((node.name, text) for node in nodes for text in node.alarms)
+        alarms += ((row.name, text) for row in services for text in row.alarms)
         cluster.alarms += (Alarm(f"{name} {source}".lstrip(), text) for source, text in alarms)
         cluster.nodes += (_node(row, name) for row in nodes)
         cluster.samples += monitor.samples

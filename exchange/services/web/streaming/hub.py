@@ -13,7 +13,7 @@ from aiohttp import WSCloseCode, web
 from exchange.client import AsyncClient
 from exchange.services.runtime import Context, Principal
 from exchange.services.web.config import Config
-from exchange.services.web.market.monitor import Monitor
+from exchange.services.web.market.monitor import Monitor, is_any_live
 from exchange.services.web.problems import RETRIED, Problem, problem_of
 from exchange.services.web.streaming.peer import Peer, frame
 from exchange.services.web.streaming.topic import BARE, Envelope, Source, Topic
@@ -160,7 +160,7 @@ class Hub:
 
     async def _beat(self) -> None:
         while await self._has_peers.wait():
-            is_live = any(await asyncio.gather(*(each.is_live() for each in self._monitors)))
+            is_live = await is_any_live(self._monitors)
             beat = frame(msgspec.json.encode({"type": "heartbeat", "live": is_live}))
             for peer in self._peers:
                 if peer.is_native and not peer.unsent():

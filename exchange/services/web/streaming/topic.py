@@ -72,6 +72,7 @@ class Topic:
         last: the newest update.
         started: set once there is an initial state or a `problem`.
         problem: why the data is not current.
+        moves: of a book's symbol between shards, when its sequence numbers last began anew.
         users: subscribers, including those waiting for the start.
     """
 
@@ -84,6 +85,7 @@ class Topic:
         self.started = asyncio.Event()
         self.problem: Problem | None = None
         self.users = 0
+        self.moves = 0
         self._keeps_up = keeps_up
         self._joined = asyncio.Event()
         self._audiences: dict[Envelope, set[Peer]] = {}

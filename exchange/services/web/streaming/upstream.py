@@ -67,8 +67,12 @@ async def book_updates(
     async with topic.client.watch_book(symbol) as stream:
         async for books in paced(stream):
             book, last = books[-1], topic.last
-            if last and book.seq < last.seq:  # a follower that is still catching up
-                continue
+            is_older = last is not None and book.seq < last.seq
+            if is_older or not last:
+                moves = await markets.moves(symbol, fresh=is_older)
+                if is_older and moves == topic.moves:  # a follower that is still catching up
+                    continue
+                topic.moves = moves
             market = await markets.get(symbol)
             bids, asks = (
                 levels_view(market, book.bids(depth)),
@@ -76,11 +80,11 @@ async def book_updates(
             )
             now = BookLevels(bids, asks, checksum(bids, asks))
             before = last.snapshot if last else now
-            if not last or topic.problem or now != before:
+            if not last or topic.problem or is_older or now != before:
                 delta = BookLevels(
                     _changes(before.bids, bids), _changes(before.asks, asks), now.checksum
                 )
-                yield Update(delta, book.seq, now)
+                yield Update(delta, book.seq, now, reset=is_older)
 
 
 def _changes(before: Levels, after: Levels) -> Levels:

@@ -1,0 +1,41 @@
+"""What a gateway sees of a symbol that moves to another shard."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport
+from exchange.model.shards import WRONG_SHARD
+
+
+def is_misrouted(result: CommandResult) -> bool:
+    """Whether a command had no effect because its symbol is on another shard or in transit."""
+    if result.HasField("fault"):
+        return result.fault.reason == WRONG_SHARD
+    report = reports[0] if (reports := result.reports) else result.mass_cancel_report
+    return report.reject_reason == api.REJECT_REASON_SYMBOL_MOVED
+
+
+def without_moves(reports: Sequence[ExecutionReport]) -> list[ExecutionReport]:
+    """Reports in which a moved order is one restatement, with its terms and its new order id.
+
+    The shards report it as canceled on one and new on the other. Rejections that only ask for a
+    command to be sent again are left out too.
+    """
+    moved = {
+        report.order_id: report
+        for report in reports
+        if report.cancel_reason == api.CANCEL_REASON_MOVED
+    }
+    kept = []
+    for report in reports:
+        last = moved.get(report.order_id)
+        if last and last.exec_type == api.EXEC_TYPE_RESTATED and report.exec_id < last.exec_id:
+            if report.HasField("terms"):
+                last.terms.CopyFrom(report.terms)
+        elif report.reject_reason != api.REJECT_REASON_SYMBOL_MOVED and not (
+            report is last and report.exec_type == api.EXEC_TYPE_CANCELED
+        ):
+            kept.append(report)
+    return kept
