@@ -327,20 +327,15 @@ class ShardRouting(ShardCalls):
         index = int(position[:3])
         if wanted:
             rpc = rpc.changed(symbols=wanted[names[index]])
-        missing = self.shard_directory.missing
-        while True:
-            try:
-                if missing and names[index] in missing:
-                    raise UnavailableError(replace(NO_PREVIEW, message=missing[names[index]]))
-                page, count = await self.on(names[index], rpc.changed(page_token=token))
-                break
-            except UnavailableError as error:
-                if missing is None or wanted or len({*missing, names[index]}) == len(names):
-                    raise
-                missing[names[index]] = error.message
-            if index + 1 == len(names):
-                return _empty_response(rpc), 1
-            index, token = index + 1, ""
+        name, missing = names[index], self.shard_directory.missing
+        page, count = _empty_response(rpc), 1
+        try:
+            if wanted or name not in (missing or ()):
+                page, count = await self.on(name, rpc.changed(page_token=token))
+        except UnavailableError as error:
+            if missing is None or wanted or len({*missing, name}) == len(names):
+                raise
+            missing[name] = error.message
         if page.next_page_token:
             page.next_page_token = f"{index}/{page.next_page_token}"
         elif index + 1 < len(names):

@@ -147,8 +147,8 @@ class RoutedSession(OrderSession):
             reports = result.reports
             if reports and reports[0].reject_reason != SYMBOL_MOVED:
                 continue
-            command = batch[at]
-            if isinstance(command, pb.CancelOrder | pb.ReplaceOrder):
+            command: Any = batch[at]
+            if isinstance(batch[at], pb.CancelOrder | pb.ReplaceOrder):
                 if reports and (change := await client.redirect(command, reports[0])):
                     again[at] = change
                 continue
