@@ -99,6 +99,8 @@ class App:
                         error.fault = replace(error.fault, message=hint)
                     raise
                 finally:
+                    for name in shards.unlisted.keys() - self.unconfirmed.keys():
+                        warn(f"warning: shard {name} does not answer; its instruments are left out")
                     for name in shards.unconfirmed.keys() - self.unconfirmed.keys():
                         warn(f"warning: shard {name} gets this later: {shards.unconfirmed[name]}")
 

@@ -21,7 +21,7 @@ async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str
     """The reason for a rejection with its numbers; the report's text if none can be read."""
     try:
         instrument = await client.get_instrument(report.symbol)
-        portfolio, *_ = await client.portfolios(account=report.account)
+        portfolio, *_ = await _shard(client, report.symbol).portfolios(account=report.account)
     except ClientError:
         return report.text
     # The report of a rejected replace describes the order as it was, not the request.
@@ -43,7 +43,7 @@ async def explain_shortfall(
     client: AsyncClient, member: str, account: str, asset: str, amount: Decimal
 ) -> str:
     """Why an amount of an asset or instrument cannot leave an account. Raises ClientError."""
-    portfolio, *_ = await client.portfolios(member, account)
+    portfolio, *_ = await _shard(client, asset).portfolios(member, account)
     has = "has none"
     for balance in (row for row in portfolio.balances if row.currency == asset):
         has = f"can withdraw {balance.withdrawable or 0} of {balance.cash}"
@@ -54,6 +54,13 @@ async def explain_shortfall(
         qty, offered = (decimal_of(n, decimals) for n in (held.qty, held.open_sell_qty))
         has = f"holds {qty:f} with {offered:f} on offer, and must keep its margin"
     return f"insufficient balance: needs {amount:f} {asset}, {member}/{portfolio.account} {has}"
+
+
+def _shard(client: AsyncClient, symbol: str) -> AsyncClient:
+    """Only the funds on the shard that refused count."""
+    directory = client.shard_directory
+    is_sharded = client.is_routed and directory.shards
+    return client.pinned(directory.owner(symbol)) if is_sharded else client
 
 
 def qty_limit(limits: AccountLimits, name: str) -> str:

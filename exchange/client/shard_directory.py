@@ -25,6 +25,7 @@ class ShardDirectory:
         locating: the waits for symbols that are being moved.
         missing: if set, lists and commands for all shards return what the others answered, and note
             here the shards that did not, instead of raising.
+        unlisted: as `missing`, for the instrument list, which is often read only for scales.
     """
 
     def __init__(self) -> None:
@@ -36,6 +37,7 @@ class ShardDirectory:
         self.services: dict[tuple[str, str], tuple[str, ...]] = {}
         self.unconfirmed: dict[str, str] = {}
         self.locating: dict[str, asyncio.Task[bool]] = {}
+        self.unlisted: dict[str, str] = {}
         self.missing: dict[str, str] | None = None
 
     def load(self, shards: Iterable[Shard]) -> None:

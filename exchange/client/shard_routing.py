@@ -328,6 +328,8 @@ class ShardRouting(ShardCalls):
         if wanted:
             rpc = rpc.changed(symbols=wanted[names[index]])
         name, missing = names[index], self.shard_directory.missing
+        if missing is not None and rpc.name == "ListInstruments":
+            missing = self.shard_directory.unlisted
         page, count = _empty_response(rpc), 1
         try:
             if wanted or name not in (missing or ()):

@@ -1,7 +1,8 @@
 """An order session on a venue with shards: one session per shard, and results in the order sent.
 
-Commands for one shard keep their order. A shard that is down delays only the messages that have
-commands for it; those commands get the fault SHARD_UNAVAILABLE and are not carried out.
+Commands for one shard keep their order. Commands for a shard that is down get the fault
+SHARD_UNAVAILABLE and are not carried out: the first ones after the client's timeout, later ones at
+once, while the session keeps trying to log on there.
 """
 
 from __future__ import annotations
@@ -19,6 +20,9 @@ from exchange.client.shard_routing import SYMBOL_MOVED, ShardRouting
 from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD
 
 Results = list[pb.CommandResult]
+RETURN_S = 0.02
+"""How long a message waits for a shard that is known to be down."""
+
 LOGON_S = 1.0
 """How long the other shards get to log on, once one has."""
 
@@ -32,6 +36,7 @@ class RoutedSession(OrderSession):
         self._client: ShardRouting = client
         self._lanes: dict[str, asyncio.Task[OrderSession]] = {}
         self._waiting: dict[str, asyncio.Task[Any]] = {}
+        self._down: dict[str, ClientError] = {}
         self._tasks: set[asyncio.Task[Any]] = set()
 
     async def __aenter__(self) -> Self:
@@ -74,6 +79,11 @@ class RoutedSession(OrderSession):
         for name, positions in (await self._split(batch)).items():
             mine = batch if len(positions) == len(batch) else [batch[at] for at in positions]
             lane, before = self._lane(name), self._waiting.get(name)
+            if name in self._down:
+                await asyncio.wait([lane], timeout=RETURN_S)
+            if error := self._down.get(name):
+                parts.append((positions, self._spawn(_unavailable(name, error, len(mine)))))
+                continue
             posted = self._waiting[name] = self._spawn(self._post_on(lane, mine, before))
             if lane.done():  # back-pressure from shards that are up
                 await asyncio.wait([posted])
@@ -117,12 +127,7 @@ class RoutedSession(OrderSession):
         except UnavailableError as error:  # before anything was sent
             if lane.exception() is None and not self._reconnect:
                 raise
-            fault = pb.CommandFault(
-                reason="SHARD_UNAVAILABLE",
-                message=f"shard {name}: {error.message}",
-                retry_after_ms=1000,
-            )
-            return [pb.CommandResult(fault=fault) for _ in range(count)]
+            return await _unavailable(name, error, count)
         return results
 
     async def _collect(
@@ -178,7 +183,17 @@ class RoutedSession(OrderSession):
 
     async def _open(self, name: str) -> OrderSession:
         view: Any = self._client.pinned(name)
-        return await OrderSession(view, view._orders, view.metadata, **self._options).__aenter__()
+        session = OrderSession(view, view._orders, view.metadata, **self._options)
+        try:
+            await session.__aenter__()
+        except UnavailableError as error:
+            self._down[name] = error
+            raise
+        except ClientError:
+            self._down.pop(name, None)
+            raise
+        self._down.pop(name, None)
+        return session
 
     def _spawn(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(work, name="shard-session")
@@ -197,6 +212,12 @@ class RoutedSession(OrderSession):
         await asyncio.gather(
             *(one.__aexit__(kind) for one in opened if isinstance(one, OrderSession))
         )
+
+
+async def _unavailable(name: str, error: ClientError, count: int) -> Results:
+    message = f"shard {name}: {error.message}"
+    fault = pb.CommandFault(reason="SHARD_UNAVAILABLE", message=message, retry_after_ms=1000)
+    return [pb.CommandResult(fault=fault) for _ in range(count)]
 
 
 async def _in_order(count: int, parts: list[tuple[list[int], asyncio.Task[Results]]]) -> Results:

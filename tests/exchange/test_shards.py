@@ -20,6 +20,7 @@ from exchange.client import (
     new_order,
 )
 from exchange.config.node_config import OuchConfig
+from exchange.gateway.server import GatewayServer
 from exchange.model.enums import ExecType, Phase
 from exchange.model.shards import shard_number
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
@@ -303,3 +304,48 @@ async def test_a_client_follows_its_orders_through_a_move(tmp_path):
         ]
         raw = rig.client("alice", routed=False)
         assert await refusal(raw.submit_order("ABC", "buy", 1, 10**9)) == "WRONG_SHARD"
+
+
+async def test_a_session_goes_on_without_a_shard_and_takes_it_back(tmp_path):
+    async with sharded(tmp_path) as rig:
+        alice = rig.client("alice")
+        await alice.shards()
+        await rig.stop_shard("s2")
+        pinned = alice.pinned
+
+        def impatient(name, *more):
+            view = pinned(name, *more)
+            view.timeout_s = view.timeout_s if rig.shards[name].is_up else 0.1
+            return view
+
+        alice.pinned = impatient
+        async with alice.order_session() as session:
+
+            async def faults():
+                sent = await session.send([new_order(x, "buy", 1, "20") for x in ("ABC", "XYZ")])
+                return [one.fault.reason for one in sent]
+
+            async def is_back():
+                return await faults() == ["", ""]
+
+            assert await faults() == await faults() == ["", "SHARD_UNAVAILABLE"]
+            await rig.start_shard("s2")
+            await eventually(is_back)
+        assert len(await rig.client("alice").list_orders(symbol="XYZ")) == 1
+
+
+async def test_a_book_stream_follows_a_move_and_statuses_come_from_all_shards(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setitem(GatewayServer.__init__.__kwdefaults__, "heartbeat_s", 0.1)
+    async with sharded(tmp_path) as rig:
+        alice = rig.client("alice")
+        async with alice.watch_trading_status() as statuses, alice.watch_book("ABC") as books:
+            seen = set()
+            while len(seen) < 3:
+                seen |= {row.symbol for row in (await anext(statuses)).statuses}
+            await rig.admin.move_symbol("ABC", "s2")
+            await rig.client("bob").submit_order("ABC", "buy", 7, "90")
+            while not (book := await anext(books)).bids():
+                pass
+            assert book.bids()[0].qty == 7

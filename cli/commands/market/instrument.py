@@ -269,7 +269,9 @@ def list_instruments(app: App) -> None:
     """
 
     async def ask(client: AsyncClient) -> tuple[list[Instrument], ShardDirectory]:
-        return await client.list_instruments(), client.shard_directory
+        found = await client.list_instruments()
+        app.unconfirmed |= client.shard_directory.unlisted
+        return found, client.shard_directory
 
     found, shards = app.run(ask)
     if app.output.form == CSV:

@@ -30,7 +30,7 @@ async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) ->
     async with asyncio.TaskGroup() as group:
         courier = _Courier(client, alarm, group)
         while True:
-            courier.start("directory", client.refresh_shards)
+            courier.start("shard list", client.refresh_shards)
             for _ in range(DIRECTORY_ROUNDS):
                 await asyncio.sleep(ROUND_S)
                 for name in client.shard_directory.shards:
