@@ -19,14 +19,13 @@ from exchange.client.errors import (
     RefusedError,
     UnavailableError,
 )
-from exchange.client.shard_routing import REDIRECT_S_MAX, SYMBOL_MOVED, ShardRouting
+from exchange.client.moved_symbols import without_moves
+from exchange.client.shard_routing import REDIRECT_S_MAX, ShardRouting
 from exchange.client.streams import messages_of
-from exchange.model.enums import CancelReason, ExecType
 from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD
 
 SEQ_BITS = 64
 SEQ_MASK = (1 << SEQ_BITS) - 1
-MOVED, NEW = CancelReason.MOVED.value, ExecType.NEW.value
 BEGIN_S = 2.0
 """A merged stream begins without a shard that has not answered by then, and adds it later."""
 
@@ -41,25 +40,10 @@ class Positioned:
 
     def __init__(self, message: Any, seq: int) -> None:
         self._message, self.seq = message, seq
-        self.reports = _without_moves(message.reports)
+        self.reports = without_moves(message.reports)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._message, name)
-
-
-def _without_moves(reports: Sequence[Any]) -> list[Any]:
-    """Of a moved order only the restatement stays. The client retries what a move rejects."""
-    moved = {row.order_id for row in reports if row.cancel_reason == MOVED}
-    return [
-        row
-        for row in reports
-        if row.reject_reason != SYMBOL_MOVED
-        and not (row.order_id in moved and (row.exec_type == NEW or _is_moved_away(row)))
-    ]
-
-
-def _is_moved_away(report: Any) -> bool:
-    return (report.exec_type, report.cancel_reason) == (ExecType.CANCELED, MOVED)
 
 
 async def routed_messages(

@@ -23,7 +23,7 @@ from tests.service_rig import eventually, refusal
 from tests.shard_rig import sharded
 from tests.web_rig import _http
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 ABC, XYZ = "35=D|55=ABC|54=1|40=2|38=10|44=100|11=", "35=D|55=XYZ|54=1|40=2|38=10|44=25|11="
 
@@ -150,6 +150,17 @@ async def test_one_web_endpoint_covers_both_shards(tmp_path):
         assert len(set(seqs)) == 8
         tickers = await (await alice.socket()).subscribe("tickers")
         assert len(tickers["data"]) == 3
+
+        for target in (
+            kill_target("member", member="mm1"),
+            kill_target("instrument", symbol="XYZ"),
+        ):
+            await v.admin.engage_kill_switch(target, "test")
+        switches = (await staff.get("/operations/kill-switches"))["killSwitches"]
+        assert [row["target"]["member"] or row["target"]["symbol"] for row in switches] == [
+            "mm1",
+            "XYZ",
+        ]
 
         await take_down(v, "s2", "web")
         assert (await alice.order("BUY", "1", "25", symbol="XYZ", status=503))[

@@ -22,6 +22,7 @@ from exchange.client import (
     SeqNotAvailableError,
     UnavailableError,
 )
+from exchange.client.moved_symbols import without_moves
 from exchange.model.shard_transfer import SESSION_BITS
 from exchange.services.fix.application.commands import LiveOrder
 from exchange.services.fix.application.mass_cancel_parts import MassCancelParts, Part
@@ -33,7 +34,6 @@ from exchange.services.fix.protocol.codec import Message, timestamp
 from exchange.services.fix.protocol.session import State
 from exchange.services.fix.protocol.tags import Tag
 from exchange.services.runtime import Shard
-from exchange.services.runtime.moves import without_moves
 
 RETRY_S = 0.5
 LIVE_ORDERS_MAX = 50_000

@@ -10,6 +10,7 @@ from functools import partial
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, UnavailableError
 from exchange.client.commands import Command
+from exchange.client.moved_symbols import is_misrouted
 from exchange.client.order_session import OrderSession
 from exchange.services.fix.application.executions import RETRY_S, Executions
 from exchange.services.fix.application.mass_cancel_parts import Part
@@ -17,7 +18,6 @@ from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.protocol.codec import Message
 from exchange.services.runtime import Shard
-from exchange.services.runtime.moves import is_misrouted
 
 STALE_S = 30
 

@@ -18,11 +18,15 @@ from exchange.services.web.http.routing import BODY_METHODS, ROUTES, Route
 from exchange.services.web.problems import Problem, invalid
 
 
-def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str = "") -> None:
+def expose(
+    method: str, path: str, module: ModuleType, rpc: str, *, service: str = "", same: str = ""
+) -> None:
     """Serve method `rpc` of a generated `_pb2` module, called with the caller's rights.
 
     `service` names the service that implements it; "" is the node. Values pass unchanged, so a
     method with prices or quantities in integer units needs a `route` that converts them instead.
+    With `same`, a sharded venue answers one page with the rows of all shards that are up; rows
+    that agree in that field appear once.
     """
     services = module.DESCRIPTOR.services_by_name.values()
     (target,) = (found for each in services for found in each.methods if found.name == rpc)
@@ -49,7 +53,10 @@ def expose(method: str, path: str, module: ModuleType, rpc: str, *, service: str
         if key_field and not request.request_id:
             request.request_id = new_id()
         api = await client.service(service, stub) if service else client.api(stub)
-        response = await getattr(api, rpc)(request)
+        if same and call.ctx.is_sharded:
+            response = await _gathered(call, stub, rpc, request, same)
+        else:
+            response = await getattr(api, rpc)(request)
         document = json_format.MessageToDict(response, always_print_fields_with_no_presence=True)
         document.pop("header", None)
         return document
@@ -75,6 +82,28 @@ def _for_message(message: Any, given: dict[str, Any]) -> dict[str, Any]:
         elif isinstance(value, dict) and nested and not field.is_repeated:
             document[name] = _for_message(nested, value)
     return document
+
+
+async def _gathered(call: Call, stub: type, rpc: str, request: Any, same: str) -> Any:
+    pages = []
+    for shard in call.ctx.shards:
+        ask, request.page_token = getattr(call.client_on(shard).api(stub), rpc), ""
+        while (page := await shard.if_up(ask(request))) is not None:
+            pages.append(page)
+            request.page_token = page.next_page_token
+            if not request.page_token:
+                break
+    if not pages:
+        raise call.ctx.home.outage()
+    whole = pages[0]
+    name = next(field.name for field in whole.DESCRIPTOR.fields if field.is_repeated)
+    seen = {str(getattr(row, same)) for row in getattr(whole, name)}
+    for row in (row for page in pages[1:] for row in getattr(page, name)):
+        if (key := str(getattr(row, same))) not in seen:
+            seen.add(key)
+            getattr(whole, name).append(row)
+    whole.next_page_token = ""
+    return whole
 
 
 def _from_query(field: FieldDescriptor | None, text: str) -> object:

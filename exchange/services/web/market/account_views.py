@@ -19,7 +19,6 @@ from exchange.model.enums import (
     Side,
     TimeInForce,
 )
-from exchange.services.runtime.moves import without_moves
 from exchange.services.web.decoding import View, one_of
 from exchange.services.web.market.units import Market, Markets, stamp_text
 
@@ -287,5 +286,5 @@ def _position(market: Market, row: messages.Holding) -> Position:
 
 def new_reports(rows: Sequence[object], account: str) -> list[messages.ExecutionReport]:
     """The execution reports of an account ("" = any), without the answers to retries."""
-    reports = without_moves([row for row in rows if isinstance(row, messages.ExecutionReport)])
+    reports = (row for row in rows if isinstance(row, messages.ExecutionReport))
     return [row for row in reports if account in {"", row.account} and not row.poss_dup]

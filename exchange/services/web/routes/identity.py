@@ -32,7 +32,7 @@ expose("GET", "/api-keys", access, "ListApiKeys")
 expose("POST", "/api-keys", access, "CreateApiKey")
 expose("POST", "/api-keys/rotate", access, "RotateApiKey")
 expose("POST", "/api-keys/revoke", access, "RevokeApiKey")
-expose("GET", "/approvals", policy, "ListApprovals")
+expose("GET", "/approvals", policy, "ListApprovals", same="id")
 expose("POST", "/approvals/{id}", policy, "DecideApproval")
 
 expose("GET", "/kyc/status", identity, "GetKycStatus", service="identity")

@@ -17,7 +17,7 @@ from exchange.services.web.market.monitor import Sample
 
 expose("POST", "/operations/halt", admin, "HaltTrading")
 expose("POST", "/operations/resume", admin, "ResumeTrading")
-expose("GET", "/operations/kill-switches", admin, "ListKillSwitches")
+expose("GET", "/operations/kill-switches", admin, "ListKillSwitches", same="target")
 expose("POST", "/operations/kill-switches", admin, "EngageKillSwitch")
 expose("POST", "/operations/kill-switches/release", admin, "ReleaseKillSwitch")
 

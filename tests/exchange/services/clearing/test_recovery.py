@@ -10,7 +10,7 @@ import sqlalchemy as sa
 
 from exchange.client import SeqNotAvailableError
 from exchange.client.errors import Fault
-from exchange.services.runtime import Context
+from exchange.services.runtime import Shard
 from tests.exchange.services.clearing.fortnight import calm_books, dump, fortnight, stormy_books
 from tests.exchange.services.clearing.rig import january, lines
 
@@ -32,15 +32,15 @@ async def test_a_lost_database_is_rebuilt_from_the_log(desk):
 
 
 async def test_a_first_start_on_a_pruned_log_takes_balances_as_settled(desk, monkeypatch):
-    events = Context.events
+    events = Shard.events
 
-    def pruned(ctx, after, **options):
+    def pruned(shard, after, **options):
         if after == 0:
             raise SeqNotAvailableError(Fault("OUT_OF_RANGE", "SEQ_NOT_AVAILABLE", "pruned"))
-        return events(ctx, after, **options)
+        return events(shard, after, **options)
 
     await desk.trade("alice bob 10 ABC 100")
-    monkeypatch.setattr(Context, "events", pruned)
+    monkeypatch.setattr(Shard, "events", pruned)
     await lose_database(desk)
     assert await desk.lots("alice") == ["ABC 10 1000"]
     await desk.admin.correct_trade(1, "typo", qty=4)

@@ -1,4 +1,4 @@
-"""What a gateway sees of a symbol that moves to another shard."""
+"""What a client sees of a symbol that moves to another shard."""
 
 from __future__ import annotations
 
