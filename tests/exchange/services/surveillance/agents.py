@@ -200,7 +200,10 @@ async def stage(path, start=venue, **options):
     """A venue whose clock starts 1,000 days ago and moves only when an agent waits."""
     clock = SimpleNamespace(ns=(int(time.time()) // DAY_S - 1000) * DAY_S * 10**9, step_ns=0)
     clock.now_ns = lambda: clock.ns
-    with mock.patch("exchange.node.market.host.clock_of", return_value=clock):
+    with (
+        mock.patch("exchange.node.market.host.clock_of", return_value=clock),
+        mock.patch("exchange.services.history.service.FRESH_S", 50),
+    ):
         async with start(path, "surveillance", "history", **options) as v:
             v.clock, v.news, v.traders, v.truth = clock, [], {}, {}
             for name in MEMBERS:
