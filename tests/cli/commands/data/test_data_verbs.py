@@ -84,7 +84,8 @@ def test_refusals(exctl, line, text, tmp_path, monkeypatch):
 
 def test_a_replay_serves_the_live_api(exctl, up):
     exctl("instrument", "add", "LATE", "--tick", "0.01")
-    words = f"-m cli.exctl --endpoints {up.endpoint} -o json history replay --speed 5x --wait-for 1"
+    words = f"-m cli.exctl --endpoints {up.endpoint} --timeout 60 -o json"
+    words += " history replay --speed 5x --wait-for 1"
     with subprocess.Popen([sys.executable, *words.split()], stdout=subprocess.PIPE) as replay:
         try:
             endpoint = json.loads(replay.stdout.readline())["endpoint"]
