@@ -21,7 +21,7 @@ from tests.bench.served_node import TICK, OrderFlow
 
 SYMBOLS = 4
 SIZES = (1000, 4000)
-"""Orders per call. A message holds at most 1,000, so 4,000 fill one on every shard."""
+"""Orders per call. Each call has all symbols, so a shard gets a message of a quarter the size."""
 
 
 def bench_shards(report: Report, where: Path, *, quick: bool) -> None:
