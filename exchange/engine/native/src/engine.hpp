@@ -45,7 +45,9 @@ class Engine {
   // The event batch of an entry: valid until the next call.
   std::string_view apply(const uint8_t* entry, size_t size) {
     State& s = *state_;
-    uint64_t index = 0;
+    uint64_t index = 0, first_key = 0;
+    // A single command has no others to hide this cache miss behind, only the checks of its entry.
+    if (size > kEntryHead + kRecordHead) first_key = Lookahead::reach_for_id(s, entry + kEntryHead, size - kEntryHead);
     if (!head_is_sound(entry, size, index)) return refuse(0, Status::UNREADABLE);
     if (index != s.head.applied_index + 1) return refuse(index, Status::OUT_OF_ORDER);
     uint32_t count;
@@ -70,7 +72,7 @@ class Engine {
       uint16_t length;
       std::memcpy(&length, at, 2);
       out.command_no = no;
-      run(out, at, length, count > 1 ? ahead_->next(no) : 0);
+      run(out, at, length, count > 1 ? ahead_->next(no) : first_key);
       follow(s, out);
       out.finish();
       at += length;
@@ -211,7 +213,7 @@ class Engine {
     }
     throw Invariant("unknown timer kind " + std::to_string(timer.kind));
   }
-  void run(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_hash) {
+  void run(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_key) {
     uint8_t kind = record[2], version = record[3];
     uint32_t session_id;
     std::memcpy(&session_id, record + 4, 4);
@@ -219,7 +221,7 @@ class Engine {
     xxh3::Hash128 hash = xxh3::hash128(kind, record + kRecordHead, length - kRecordHead);
     auto visit = [&](const auto& command) __attribute__((always_inline)) {
       if constexpr (requires { named(command); }) {
-        NameKey name(named(command).member_id, named(command).cl_ord_id, name_hash);
+        NameKey name(named(command).member_id, named(command).cl_ord_id, name_key);
         course(out, command,
                {kind, session_id, xxh3::value_of(hash), name, state_->known_id(name)});
       } else {
@@ -242,7 +244,7 @@ class Engine {
     State& s = *state_;
     using std::is_same_v;
     if constexpr (is_same_v<Command, NewOrder>) {
-      new_order(s, out, c, kNoTerms, origin);
+      new_order(s, out, c, origin);
     } else if constexpr (is_same_v<Command, NewOrderWithTerms>) {
       new_order(s, out, c.order, c.terms, origin);
     } else if constexpr (is_same_v<Command, CancelOrder>) {

@@ -11,20 +11,30 @@ class Lookahead {
  public:
   Lookahead(const State& s, const uint8_t* begin, const uint8_t* end)
       : s_(s), at_(begin), end_(end),
+        are_lines_cached_(s.accounts.size() * s.listings.size() < 1'024),
         are_books_cached_(s.open_count < 8'192 && s.accounts.size() * s.listings.size() < 256) {
     for (unsigned i = 0; i < kFirst; ++i) look(i);
     for (unsigned i = 0; i < kSecond; ++i) reach_for_order(hints_[i]);
   }
 
-  // Moves on to the next command, number `no`; the hash of its name, 0 = not known.
-  uint64_t next(uint32_t no) {
+  // The key of the client order id in a record of `length` bytes, 0 = not known. Asks for its bucket.
+  [[gnu::always_inline]] static uint64_t reach_for_id(const State& s, const uint8_t* record, size_t length) {
+    size_t name_at = record[2] < sizeof kNameAt ? kNameAt[record[2]] : 0;
+    if (!name_at || length <= name_at || length < name_at + 1 + record[name_at]) return 0;
+    auto* name = reinterpret_cast<const char*>(record + name_at + 1);
+    uint64_t key = NameKey(load<uint32_t>(record + kHead), {name, record[name_at]}).key;
+    s.ids.prefetch(key);
+    return key;
+  }
+  // Moves on to the next command, number `no`; the key of its name, 0 = not known.
+  [[gnu::always_inline]] uint64_t next(uint32_t no) {
     look(no + kFirst);
-    if (are_books_cached_) return hint(no).hash;
+    if (are_books_cached_) return hint(no).key;
     reach_for_order(hint(no + kSecond));
     reach_around(hint(no + kThird));
     reach_for_met(hint(no + kFourth));
     reach_around_met(hint(no + kFifth));
-    return hint(no).hash;
+    return hint(no).key;
   }
 
  private:
@@ -36,18 +46,17 @@ class Lookahead {
   static constexpr uint8_t kNameAt[] = {0, kHead + 42, kHead + 12, kHead + 28,
                                         0, kHead + 42, kHead + 28};
 
-  struct Hint {
+  struct alignas(64) Hint {
+    uint64_t key = 0;
     uint64_t order_id = 0;
+    // Of a new order, `order` is at last the one that it trades with, or stands behind.
     const Order* order = nullptr;
     const Line* valued = nullptr;
-    uint64_t hash = 0;
-    // Of a new order. `met` is the one that it trades with, or stands behind.
-    const Listing* listing = nullptr;
+    const Listing* listing = nullptr;  // this and the rest: of a new order
+    const Level* level = nullptr;
+    int64_t price = 0;
     uint32_t account_id = 0;
     bool buys = false, trades = false;
-    int64_t price = 0;
-    const Level* level = nullptr;
-    const Order* met = nullptr;
   };
   Hint& hint(unsigned no) { return hints_[no % kRing]; }
 
@@ -55,27 +64,15 @@ class Lookahead {
     for (unsigned i = 0; i < count; ++i)
       prefetch(static_cast<const char*>(at) + 64 * i);
   }
-  void look(unsigned no) {
-    Hint& h = hint(no);
-    h.order_id = 0;
-    h.order = h.met = nullptr;
-    h.hash = 0;
-    h.listing = nullptr;
-    h.level = nullptr;
-    h.valued = nullptr;
+  [[gnu::always_inline]] void look(unsigned no) {
+    Hint& h = hint(no) = {};
     if (at_ >= end_) return;
     const uint8_t* record = at_;
     auto length = load<uint16_t>(record);
     at_ += length;
-    size_t name_at = record[2] < sizeof kNameAt ? kNameAt[record[2]] : 0;
-    if (!name_at || length <= name_at || length < name_at + 1 + record[name_at]) return;
-    auto* name = reinterpret_cast<const char*>(record + name_at + 1);
-    NameKey id(load<uint32_t>(record + kHead), {name, record[name_at]});
-    h.hash = id.key;
-    s_.names->prefetch(id.hash);
-    s_.retired.prefetch(id);
-    if (are_books_cached_) return;
-    if (name_at != kNameAt[CommandKind::NEW_ORDER_]) {
+    h.key = reach_for_id(s_, record, length);
+    if (are_books_cached_ || !h.key) return;
+    if (kNameAt[record[2]] != kNameAt[CommandKind::NEW_ORDER_]) {
       h.order_id = load<uint64_t>(record + kHead + 4);
       s_.orders.prefetch(h.order_id);
       return;
@@ -87,7 +84,7 @@ class Lookahead {
     h.listing = s_.listing(instrument_id);
     if (!h.listing) return;
     lines(h.listing, kListingLines);
-    if (const AccountEntry* a = s_.account(h.account_id)) a->prefetch(instrument_id);
+    reach_for_account(h.account_id, instrument_id);
   }
   void reach_for_order(Hint& h) {
     if (h.order_id) {
@@ -104,7 +101,7 @@ class Lookahead {
       o->level.prefetch(0);
       for (const Ref<Order>* near : {&o->prev, &o->next, &o->prev_open, &o->next_open})
         near->prefetch(1);
-      if (const AccountEntry* a = s_.account(o->account_id)) a->prefetch(o->instrument_id);
+      reach_for_account(o->account_id, o->instrument_id);
       lines(&s_.at(o), kListingLines);
     } else if (const Listing* l = h.listing) {
       h.valued = reach_for_line(h.account_id, l->id(), h.buys);
@@ -119,18 +116,24 @@ class Lookahead {
     if (const Order* o = h.order)
       h.valued = reach_for_line(o->account_id, o->instrument_id, o->is_buy());
     if (!h.level) return;
-    h.met = h.trades ? h.level->queue.head : h.level->queue.tail;
-    if (h.met) prefetch_whole(h.met);
+    h.order = h.trades ? h.level->queue.head : h.level->queue.tail;
+    if (h.order) prefetch_whole(h.order);
   }
   void reach_around_met(const Hint& h) const {
     if (h.valued && h.valued->stake) prefetch_whole(h.valued->stake);
-    if (!h.met || !h.trades) return;
-    lines(h.met->name, 2);
-    reach_for_line(h.met->account_id, h.met->instrument_id, h.met->is_buy());
+    if (!h.trades || !h.order) return;
+    lines(h.order->name, 2);
+    reach_for_line(h.order->account_id, h.order->instrument_id, h.order->is_buy());
+  }
+  [[gnu::always_inline]] void reach_for_account(uint32_t account_id, uint32_t instrument_id) const {
+    if (are_lines_cached_) return;
+    if (const AccountEntry* a = s_.account(account_id)) a->prefetch(instrument_id);
   }
   // What an account has reserved on a side: the first cache line of two is that of buying.
   // One with limits is valued, which reads all of the line: it is returned unless headroom spares that.
+  [[gnu::always_inline]]
   const Line* reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
+    if (are_lines_cached_) return nullptr;
     const AccountEntry* a = s_.account(account_id);
     const Line* line = a ? a->find(instrument_id) : nullptr;
     if (!line) return nullptr;
@@ -145,7 +148,7 @@ class Lookahead {
 
   const State& s_;
   const uint8_t *at_, *end_;
-  bool are_books_cached_;  // so small that fetching them costs more than it saves
+  bool are_lines_cached_, are_books_cached_;  // so few that fetching them costs more than it saves
   Hint hints_[kRing];
 };
 

@@ -15,6 +15,7 @@
 #include "orders/bracket_book.hpp"
 #include "orders/quote_book.hpp"
 #include "book/trade_log.hpp"
+#include "memory/ring.hpp"
 #include "retirement/retired_ids.hpp"
 #include "xxh3.hpp"
 
@@ -79,7 +80,8 @@ struct State {
 
   OrderMap orders{region};
   uint64_t open_count = 0;
-  std::unique_ptr<Names> names = std::make_unique<Names>();
+  ClientIdTable ids;  // of `names` and `retired`
+  std::unique_ptr<Names> names = std::make_unique<Names>(ids);
   std::map<Key, RememberedRequest> remembered_requests;
   Sorted<Timer> timers;
   Sorted<Reducer> reduce_only;
@@ -111,10 +113,10 @@ struct State {
 
   // Retirement (retirement/retire.hpp)
   WindowRow window{{kIdsPerMember, kHorizonS, kRecent}, 0, 0, 1, 1};
-  std::deque<RecentId> recent;
+  Ring<RecentId> recent;
   std::deque<PairRow> trade_marks;  // a second, and its first trade id
   TradesRetired retiring_trades;    // kept for its memory only
-  RetiredIds retired;
+  RetiredIds retired{ids};
 
   State() {
     head.next_event_seq = 1;
@@ -209,6 +211,11 @@ struct State {
     if (o->is_whole()) l.whole(o->side).insert({o->price, o->order_id, o});
     keep(o);
   }
+  // The same for a plain order that is not AT_THE_CLOSE.
+  [[gnu::always_inline]] void rest_plain(Listing& l, Order* o) {
+    l.book.put(o, true);
+    open(l, owner(o), o);
+  }
   void add_dark(Listing& l, Order* o) {
     extras_of(o);
     l.dark.add(o);
@@ -260,18 +267,25 @@ struct State {
     });
     o->last_ts_ns = now_ns();
   }
+  // Ends an order; returns the quantity that was open.
   [[gnu::always_inline]] int64_t leave(Order* o, int status) {
+    if (!o->is_plain()) [[unlikely]] return leave_special(o, status);
+    Listing& l = at(o);
+    AccountEntry& a = owner(o);
+    if (o->is_resting) l.book.remove(o, true);
+    int64_t open_qty = std::exchange(o->leaves_qty, 0);
+    reserve_more(l, a, o, -open_qty, static_cast<i128>(-open_qty) * o->price);
+    end(l, a, o, status);
+    return open_qty;
+  }
+  [[gnu::noinline]] int64_t leave_special(Order* o, int status) {
     withdraw(o);
     if (o->linked_id()) [[unlikely]] unlink(o);
     if (o->is_contingent()) [[unlikely]] unwatch(o);
     o->is_waiting = false;
     int64_t open_qty = o->leaves_qty;
     amend(o, [=] { o->leaves_qty = 0; });
-    o->ord_status = static_cast<uint8_t>(status);
-    o->last_ts_ns = now_ns();
-    shut(o);
-    brackets.note(o);
-    queue_id(o->name, o);
+    end(at(o), owner(o), o, status);
     if (o->time_in_force == TimeInForce::GTD_)
       timers.erase({o->extras().expire_ts_ns, TimerKind::GOOD_TILL_DATE, o->order_id});
     else if (o->own_extras && !o->has_terms())
@@ -289,6 +303,11 @@ struct State {
     change();
     reserve(o, qty, price);
     if (is_linked) [[unlikely]] count_shared(o, -1);
+  }
+  [[gnu::always_inline]] void fill(Listing& l, Order* o, int64_t price, int64_t qty) {
+    if (!o->is_plain()) [[unlikely]] return amend(o, [&] { o->fill(price, qty, now_ns()); });
+    o->fill(price, qty, now_ns());
+    reserve_more(l, owner(o), o, -qty, static_cast<i128>(-qty) * o->price);
   }
   // Makes a suspended exit an ordinary order that stands nowhere yet.
   void unsuspend(Order* o) {
@@ -339,15 +358,19 @@ struct State {
   }
   // Reserves for an order what it has open now, where a quantity at a price was reserved before.
   [[gnu::always_inline]] void reserve(Order* o, int64_t former_qty, int64_t former_price) {
-    at(o).forget_idle(o->account_id);
     int64_t qty = o->leaves_qty, price = o->reserved_price();
-    int64_t more_qty = qty - former_qty;
     i128 more = static_cast<i128>(qty) * price - static_cast<i128>(former_qty) * former_price;
+    reserve_more(at(o), owner(o), o, qty - former_qty, more);
+  }
+  // `more` is the signed change of its open notional, in price units.
+  [[gnu::always_inline]] void reserve_more(Listing& l, AccountEntry& a, const Order* o,
+                                           int64_t more_qty, i128 more) {
+    l.forget_idle(o->account_id);
     if (!more_qty && !more) return;
-    at(o).open_qty += static_cast<uint64_t>(more_qty);
-    Line& line = line_of(owner(o), o->instrument_id);
-    Int256 value = product(more, at(o).scale64);
-    stakes.orders_change(owner(o), at(o), line, o->is_buy(), more_qty, value);
+    l.open_qty += static_cast<uint64_t>(more_qty);
+    Line& line = line_of(a, o->instrument_id);
+    Int256 value = product(more, l.scale64);
+    stakes.orders_change(a, l, line, o->is_buy(), more_qty, value);
     if (o->is_buy()) {
       line.buy_qty += more_qty;
       line.buy_value += value;
@@ -360,7 +383,7 @@ struct State {
   Line& line(uint32_t account_id, uint32_t instrument_id) {
     return line_of(*account(account_id), instrument_id);
   }
-  Line& line_of(AccountEntry& a, uint32_t instrument_id) {
+  [[gnu::always_inline]] Line& line_of(AccountEntry& a, uint32_t instrument_id) {
     if (Line* found = a.find(instrument_id)) [[likely]] return *found;
     return add_line(a, instrument_id);
   }
@@ -370,8 +393,8 @@ struct State {
     a.add(fresh, listings.size());
     return *fresh;
   }
-  Line& holding(uint32_t account_id, uint32_t instrument_id) {
-    Line& l = line(account_id, instrument_id);
+  [[gnu::always_inline]] Line& holding(uint32_t account_id, uint32_t instrument_id) {
+    Line& l = line_of(*accounts[account_id - 1], instrument_id);
     l.has_holding = true;
     return l;
   }
@@ -420,23 +443,22 @@ struct State {
     add_currency(cash, currency, amount);
   }
 
-  [[gnu::always_inline]] void open(Order* o) {
+  [[gnu::always_inline]] void open(Order* o) { open(at(o), owner(o), o); }
+  [[gnu::always_inline]] void open(Listing& l, AccountEntry& a, Order* o) {
     if (o->is_open) return;
     o->is_open = true;
     ++open_count;
-    ++at(o).open_count;
-    AccountEntry& a = owner(o);
+    ++l.open_count;
     ++a.open_count;
     Order* next = std::exchange(a.open_head(o->session_id), o);
     if (next) next->prev_open = o;
     o->next_open = next;
   }
-  [[gnu::always_inline]] void shut(Order* o) {
+  [[gnu::always_inline]] void shut(Listing& l, AccountEntry& a, Order* o) {
     if (!o->is_open) return;
     o->is_open = false;
     --open_count;
-    --at(o).open_count;
-    AccountEntry& a = owner(o);
+    --l.open_count;
     --a.open_count;
     Order *before = o->prev_open, *after = o->next_open;
     if (after) after->prev_open = before;
@@ -520,6 +542,9 @@ struct State {
 
   // The record of a used id, kRetiredName for a retired one, or null.
   [[gnu::always_inline]] const Remembered* known_id(const NameKey& name) const {
+    return ids.find(name.key, [](uint32_t) { return true; }) ? record_of(name) : nullptr;
+  }
+  [[gnu::noinline]] const Remembered* record_of(NameKey name) const {
     if (const Remembered* found = names->find(name)) return found;
     return retired.find(name) ? &kRetiredName : nullptr;
   }
@@ -541,6 +566,13 @@ struct State {
   }
 
  private:
+  [[gnu::always_inline]] void end(Listing& l, AccountEntry& a, Order* o, int status) {
+    o->ord_status = static_cast<uint8_t>(status);
+    o->last_ts_ns = now_ns();
+    shut(l, a, o);
+    brackets.note(o);
+    queue_id(o->name, o);
+  }
   [[gnu::noinline]] static void add_currency(std::vector<std::pair<uint32_t, Int256>>& cash,
                                              uint32_t currency, const Int256& amount) {
     cash.push_back({currency, amount});

@@ -77,6 +77,7 @@ inline void settle_finally(State& s, Emitter& out, Listing& l, int64_t price, co
 }
 
 // One side of a trade: `held` is its holding, `qty` and `value` are signed.
+[[gnu::always_inline]]
 inline Int256 take_side(State& s, const TradeRecord& r, uint32_t account_id, Line& held,
                         int64_t qty, const Int256& value) {
   Int256 realised = close_out(held, qty, r.price, r.scale, value);

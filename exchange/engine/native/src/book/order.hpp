@@ -114,6 +114,8 @@ struct alignas(64) Order {
   int64_t cap_price() const { return extras().cap_price; }
   uint64_t place() const { return extras().place; }
   int64_t display_qty() const { return terms().display_qty; }
+  // A limit order without instructions, terms or expiry. Most are, and they take shortcuts.
+  bool is_plain() const { return ord_type == OrdType::LIMIT_ && !flags && !own_extras && price; }
   bool is_buy() const { return side == Side::BUY_; }
   bool is_exit() const { return !terms().parent_cl_ord_id.empty(); }
   // A bracket exit whose entry has not executed yet. Nothing is reserved for it.

@@ -49,7 +49,7 @@ struct TouchedList : Notes<Touched> {
 class Levels {
  public:
   explicit Levels(Region& region) : pool_(region) {}
-  Level* take() {
+  [[gnu::always_inline]] Level* take() {
     Level* l = pool_.take();
     if (!++last_stamp_) ++last_stamp_;
     l->stamp = last_stamp_;
@@ -190,10 +190,11 @@ class Book {
       o->own_extras->shown_qty = std::min(display, o->leaves_qty);
     put(o);
   }
-  [[gnu::always_inline]] void put(Order* o) {
+  // `is_plain`, here and below: the caller knows that the order is.
+  [[gnu::always_inline]] void put(Order* o, bool is_plain = false) {
     BookSide& s = side(o->side);
     o->is_resting = true;
-    if (!o->price) {
+    if (!is_plain && !o->price) {
       mark();
       s.market.push(o);
       s.gather_market(o, o->leaves_qty);
@@ -213,22 +214,22 @@ class Book {
       ++s.unanchored;
     }
     o->level = l;
-    if (o->is_auctioned()) l->auction_qty += o->leaves_qty;
-    if (o->is_dark()) {
+    if (is_plain || o->is_auctioned()) l->auction_qty += o->leaves_qty;
+    if (!is_plain && o->is_dark()) {
       l->dark.push(o);
       l->wholes += o->is_whole();
       return;
     }
     if (!l->queue.head) --s.undisplayed;
     l->queue.push(o);
-    l->qty += o->meets_qty();
-    if (o->ord_type != OrdType::PEGGED_ && !l->anchors++) --s.unanchored;
+    l->qty += is_plain ? o->leaves_qty : o->meets_qty();
+    if ((is_plain || o->ord_type != OrdType::PEGGED_) && !l->anchors++) --s.unanchored;
   }
   void park(Order* o) {
     parked.push(o);
     o->is_resting = o->is_parked = true;
   }
-  [[gnu::always_inline]] void remove(Order* o) {
+  [[gnu::always_inline]] void remove(Order* o, bool is_plain = false) {
     o->is_resting = false;
     if (o->is_parked) {
       o->is_parked = false;
@@ -236,7 +237,7 @@ class Book {
       return;
     }
     BookSide& s = side(o->side);
-    if (!o->price) {
+    if (!is_plain && !o->price) {
       mark();
       s.market.remove(o);
       s.gather_market(o, -i128{o->leaves_qty});
@@ -245,14 +246,14 @@ class Book {
     Level* l = o->level;
     touch(s, l->price, l);
     o->level = nullptr;
-    if (o->is_auctioned()) l->auction_qty -= o->leaves_qty;
-    if (o->is_dark()) {
+    if (is_plain || o->is_auctioned()) l->auction_qty -= o->leaves_qty;
+    if (!is_plain && o->is_dark()) {
       l->dark.remove(o);
       l->wholes -= o->is_whole();
     } else {
       l->queue.remove(o);
-      l->qty -= o->meets_qty();
-      if (o->ord_type != OrdType::PEGGED_ && !--l->anchors) ++s.unanchored;
+      l->qty -= is_plain ? o->leaves_qty : o->meets_qty();
+      if ((is_plain || o->ord_type != OrdType::PEGGED_) && !--l->anchors) ++s.unanchored;
       if (!l->queue.head) {
         if (l->qty)
           broken("level_qty_is_what_it_shows order_id=", o->order_id);

@@ -32,7 +32,7 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
 // Carries out a trade that is decided. Filled orders leave queues and indexes.
 inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
                     int aggressor) {
-  Listing& l = *s.listing(buy->instrument_id);
+  Listing& l = s.at(buy);
   Order* incoming = sell->side == aggressor ? sell : buy;
   Order* resting = incoming == sell ? buy : sell;
   uint64_t linked[2] = {incoming->linked_id(), resting->linked_id()};
@@ -41,7 +41,7 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
       l.dark.lower(o, qty);
     else if (o->is_resting)
       l.book.execute(o, qty);
-    s.amend(o, [&] { o->fill(price, qty, s.now_ns()); });
+    s.fill(l, o, price, qty);
     s.brackets.note(o, qty);
     if (o->flags & OrderFlag::QUOTE_) s.quotes.count(o, qty, s.now_ns());
   }

@@ -58,7 +58,8 @@ class TradeLog {
                               r.instrument_id,
                               r.scale};
     bool is_narrow = r.price == r.executed_price && r.qty == r.executed_qty;
-    for (size_t i = 0; i < 4; ++i) is_narrow &= pack(amount(r, i), words + 8 + 2 * i);
+    for (size_t i = 0; i < 4; ++i)
+      if (amount(r, i)) is_narrow &= pack(amount(r, i), words + 8 + 2 * i);
     if (!is_narrow) changed_[next_id()] = r;
     uint8_t* head = bytes_.take(kHead + sizeof words);
     uint8_t* at = head + kHead;

@@ -1,6 +1,8 @@
 // An instrument with everything of it that moves.
 #pragma once
 
+#include <bit>
+
 #include "book/order_book.hpp"
 #include "dark/dark_book.hpp"
 #include "book/late_trades.hpp"
@@ -41,6 +43,25 @@ constexpr uint64_t power_of_ten(int exponent) {
   while (exponent-- > 0) power *= 10;
   return power;
 }
+
+// Tests for multiples of a positive number without dividing, which takes some processors 90 cycles.
+class Step {
+ public:
+  Step() = default;
+  explicit Step(int64_t size) {
+    auto step = static_cast<uint64_t>(std::max<int64_t>(size, 1));
+    twos_ = std::countr_zero(step);
+    most_ = UINT64_MAX / step;
+    uint64_t odd = inverse_ = step >> twos_;
+    for (int n = 0; n < 5; ++n) inverse_ *= 2 - odd * inverse_;  // each doubles the correct bits
+  }
+  // Of a number that is not negative.
+  bool divides(int64_t n) const { return std::rotr(static_cast<uint64_t>(n) * inverse_, twos_) <= most_; }
+
+ private:
+  uint64_t inverse_ = 1, most_ = UINT64_MAX;  // of the odd part, modulo 2^64; the largest quotient
+  int twos_ = 0;
+};
 
 inline int64_t tick_at(const Instrument& i, i128 price) {
   for (auto band = i.tick_table.rbegin(); band != i.tick_table.rend(); ++band)
@@ -94,6 +115,7 @@ struct Listing {
   bool is_corridor_kept = false;  // the mark is known to be inside
   int64_t adv_qty = 0;            // cached from `State::adv_qty`
   uint64_t adv_in = 0;            // in this era of `Stakes`
+  Step tick, lot;
   Instrument instrument;
   Book book;
   Notes<int64_t> prints;  // trades that the stops have not seen
@@ -136,6 +158,8 @@ struct Listing {
     instrument.mic = mic;
     instrument.base_asset = base_asset = base;
     instrument.isin = isin = number;
+    tick = Step(i.tick_size);
+    lot = Step(i.lot_size);
     is_pair = !base.empty();
     base_scale = power_of_ten(18 - i.qty_decimals);
     scale_flag = i.price_decimals != 9 || i.price_offset ? OrderFlag::PRICE_SCALED_ : 0;

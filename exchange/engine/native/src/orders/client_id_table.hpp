@@ -1,132 +1,160 @@
-// Where memories stand, by the hash of a name: no search reads more than one of them, and no command
-// waits until all of them have moved to a larger table.
+// Finds the records of client order ids, full and retired ones, by the 64-bit key that each begins
+// with: about 9 bytes per record, and usually one cache line per search.
+//
+// There are many small tables of different sizes. They double at different moments, so no command
+// waits long and memory grows evenly.
 #pragma once
 
-#include <vector>
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <memory>
+#include <stdexcept>
+#include <utility>
 
-#include "memory/pool.hpp"
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
+#include "load.hpp"
+#include "memory/pages.hpp"
 
 namespace lockstep {
 
-// Parts of one size, chosen by the first bits of a hash; a part that fills up is split in two by the
-// next bit. Names that nobody made for it need some twenty bits for 10^9 of them: a part that cannot
-// be split any more is an attack, and what it has no room for is searched one by one.
-class NameTable {
+class ClientIdTable {
  public:
-  struct Slot {
-    uint32_t hash;
-    uint32_t place;  // 0 = free
-  };
+  // A place is never 0. With kRetired it counts compact records, else units of full ones.
+  static constexpr uint32_t kRetired = 1u << 31;
+  static constexpr size_t kFullUnit = 8, kRetiredSize = 22;
+  const uint8_t *full = nullptr, *retired = nullptr;  // where they count from
 
-  NameTable() : parts_(region_), directory_{parts_.take()} {}
-
-  size_t size() const { return size_; }
-  void prefetch(uint32_t hash) const {
-    const Part* part = part_of(hash);
-    lockstep::prefetch(&part->slots[hash & kMask]);
-    lockstep::prefetch(&part->slots[(hash + kProbed) & kMask]);
-    lockstep::prefetch(&part->count);
+  ClientIdTable() {
+    for (size_t no = 0; no < kTables; ++no) tables_[no] = {&first_buckets_[no], 1, 0};
   }
-  // The first place under this hash that `is` accepts; 0 = none.
+  ClientIdTable(const ClientIdTable&) = delete;
+  ClientIdTable& operator=(const ClientIdTable&) = delete;
+
+  [[gnu::always_inline]] void prefetch(uint64_t key) const {
+    const Table& t = tables_[key >> kShift];
+    lockstep::prefetch(t.buckets + t.home(key));
+  }
+  // The first place with this key that `is` accepts; 0 = none.
   template <class Is>
-  [[gnu::always_inline]] uint32_t find(uint32_t hash, Is&& is) const {
-    const Slot* slots = part_of(hash)->slots;
-    for (size_t i = hash & kMask; slots[i].place; i = (i + 1) & kMask)
-      if (slots[i].hash == hash && is(slots[i].place)) return slots[i].place;
-    if (!crowd_.empty()) [[unlikely]]
-      for (const Slot& slot : crowd_)
-        if (slot.hash == hash && is(slot.place)) return slot.place;
+  [[gnu::always_inline]] uint32_t find(uint64_t key, Is&& is) const {
+    const Table& t = tables_[key >> kShift];
+    for (uint32_t at = t.home(key), left = t.size;; at = t.after(at)) {
+      const Bucket& b = t.buckets[at];
+      for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1) {
+        uint32_t place = b.places[std::countr_zero(hits)];
+        if (load<uint64_t>(record(place)) == key && is(place)) return place;
+      }
+      if (!b.passed || !--left) break;
+    }
     return 0;
   }
-  [[gnu::always_inline]] void put(const Slot& slot) {
-    ++size_;
-    Part* part = part_of(slot.hash);
-    if (part->count < kFull) [[likely]]
-      part->put(slot);
-    else
-      make_room_and_put(slot);
+  [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
+    Table& t = tables_[key >> kShift];
+    if (t.count++ == t.size * kFull) [[unlikely]] grow(t, key >> kShift);
+    t.put(key, place);
   }
-  // A slot that was put.
-  [[gnu::always_inline]] void erase(const Slot& slot) {
-    --size_;
-    Part* part = part_of(slot.hash);
-    Slot* slots = part->slots;
-    size_t gap = slot.hash & kMask;
-    for (; slots[gap].place != slot.place; gap = (gap + 1) & kMask)
-      if (!slots[gap].place) [[unlikely]] {
-        std::erase_if(crowd_, [&](const Slot& other) { return other.place == slot.place; });
-        return;
-      }
-    // Later slots move up if a search for them would otherwise stop at the gap.
-    for (size_t i = (gap + 1) & kMask; slots[i].place; i = (i + 1) & kMask)
-      if (((i - slots[i].hash) & kMask) >= ((i - gap) & kMask))
-        slots[std::exchange(gap, i)] = slots[i];
-    slots[gap] = {};
-    --part->count;
+  // A record has another place from now on.
+  [[gnu::always_inline]] void move(uint64_t key, uint32_t place, uint32_t to) {
+    Table& t = tables_[key >> kShift];
+    for (uint32_t at = t.home(key), left = t.size; left--; at = t.after(at)) {
+      Bucket& b = t.buckets[at];
+      for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1)
+        if (uint32_t& slot = b.places[std::countr_zero(hits)]; slot == place) [[likely]] {
+          slot = to;
+          return;
+        }
+    }
+    throw std::runtime_error("a client order id is missing from its table");
+  }
+  void erase(uint64_t key, uint32_t place) {
+    Table& t = tables_[key >> kShift];
+    --t.count;
+    for (uint32_t at = t.home(key);; at = t.after(at)) {
+      Bucket& b = t.buckets[at];
+      for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1)
+        if (int slot = std::countr_zero(hits); b.places[slot] == place) {
+          b.tags[slot] = 0;
+          return;
+        }
+      --b.passed;
+    }
   }
 
  private:
-  static constexpr size_t kSlots = 4096, kMask = kSlots - 1, kFull = kSlots / 8 * 5;
-  static constexpr size_t kProbed = 4;  // most searches end within so many slots
-  static constexpr unsigned kHashBits = 32, kDepthMax = 20;
-  struct alignas(64) Part {
-    Slot slots[kSlots];
-    uint32_t count;
-    uint32_t depth;  // bits that all hashes in it have in common
+  static constexpr int kShift = 54;
+  static constexpr size_t kTables = size_t{1} << (64 - kShift);
+  static constexpr uint32_t kSlots = 12, kFull = 10;
+  static uint8_t tag_of(uint64_t key) { return std::max<uint8_t>(static_cast<uint8_t>(key >> 32), 1); }
 
-    void put(const Slot& slot) {
-      size_t i = slot.hash & kMask;
-      while (slots[i].place) i = (i + 1) & kMask;
-      slots[i] = slot;
-      ++count;
+  struct alignas(64) Bucket {
+    uint8_t tags[kSlots];  // 0 = free
+    uint32_t passed;       // records that found this bucket full and went on
+    uint32_t places[kSlots];
+
+    // One bit for each slot with this tag.
+    [[gnu::always_inline]] unsigned match(uint8_t tag) const {
+#ifdef __SSE2__
+      __m128i equal = _mm_cmpeq_epi8(_mm_load_si128(reinterpret_cast<const __m128i*>(this)),
+                                     _mm_set1_epi8(static_cast<char>(tag)));
+      return static_cast<unsigned>(_mm_movemask_epi8(equal)) & ((1u << kSlots) - 1);
+#else
+      unsigned hits = 0;
+      for (unsigned i = 0; i < kSlots; ++i) hits |= unsigned{tags[i] == tag} << i;
+      return hits;
+#endif
+    }
+  };
+  struct Table {
+    Bucket* buckets = nullptr;
+    uint32_t size = 0, count = 0;
+
+    uint32_t home(uint64_t key) const { return static_cast<uint32_t>((key & UINT32_MAX) * size >> 32); }
+    uint32_t after(uint32_t at) const { return at + 1 == size ? 0 : at + 1; }
+    [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
+      for (uint32_t at = home(key);; at = after(at)) {
+        Bucket& b = buckets[at];
+        if (unsigned free = b.match(0)) [[likely]] {
+          b.tags[std::countr_zero(free)] = tag_of(key);
+          b.places[std::countr_zero(free)] = place;
+          return;
+        }
+        ++b.passed;
+      }
     }
   };
 
-  size_t number_of(uint32_t hash) const { return uint64_t{hash} >> (kHashBits - depth_); }
-  Part* part_of(uint32_t hash) const { return directory_[number_of(hash)]; }
-
-  [[gnu::cold, gnu::noinline]] void make_room_and_put(const Slot& slot) {
-    Part* part;
-    while ((part = part_of(slot.hash))->count == kFull) {
-      if (part->depth == kDepthMax) {
-        crowd_.push_back(slot);
-        return;
-      }
-      split(part, slot.hash);
-    }
-    part->put(slot);
+  const uint8_t* record(uint32_t place) const {
+    return place & kRetired ? retired + (place ^ kRetired) * kRetiredSize : full + place * kFullUnit;
   }
-  // `hash` is one of those that the part is for.
-  void split(Part* part, uint32_t hash) {
-    if (part->depth == depth_) {
-      std::vector<Part*> twice;
-      twice.reserve(directory_.size() * 2);
-      for (Part* one : directory_) twice.insert(twice.end(), 2, one);
-      directory_ = std::move(twice);
-      ++depth_;
+  [[gnu::noinline]] void grow(Table& t, size_t no) {
+    uint32_t size = t.size > 1 ? 2 * t.size : 32 + no % 32;
+    if (!slab_ || used_ + size > slab_->size()) {
+      constexpr size_t page = kHugePage / sizeof(Bucket);
+      slab_ = std::make_shared<Slab>((size_t{16} * size / page + 1) * page);
+      used_ = 0;
     }
-    size_t places = size_t{1} << (depth_ - part->depth);  // that name this part
-    size_t second = (number_of(hash) & ~(places - 1)) + places / 2;
-    Part* other = parts_.take();
-    std::fill_n(directory_.begin() + static_cast<ptrdiff_t>(second), places / 2, other);
-    // Closed up first, without a branch: whether a slot is taken cannot be predicted.
-    Slot taken[kFull + 1];
-    size_t count = 0;
-    for (Slot& slot : part->slots) {
-      taken[count] = std::exchange(slot, {});
-      count += taken[count].place != 0;
+    auto old_slab = std::exchange(slabs_[no], slab_);
+    Bucket* old = std::exchange(t.buckets, slab_->begin() + std::exchange(used_, used_ + size));
+    for (uint32_t at = 0, end = std::exchange(t.size, size); at < end; ++at) {
+      if (at + 2 < end)
+        for (uint32_t place : old[at + 2].places) lockstep::prefetch(record(place));
+      for (uint32_t i = 0; i < kSlots; ++i)
+        if (old[at].tags[i]) t.put(load<uint64_t>(record(old[at].places[i])), old[at].places[i]);
     }
-    part->count = 0;
-    other->depth = ++part->depth;
-    for (size_t i = 0; i < count; ++i) part_of(taken[i].hash)->put(taken[i]);
   }
 
-  Region region_{4};
-  Pool<Part> parts_;
-  std::vector<Part*> directory_;
-  std::vector<Slot> crowd_;
-  unsigned depth_ = 0;
-  size_t size_ = 0;
+  std::array<Table, kTables> tables_;
+  std::array<Bucket, kTables> first_buckets_{};  // a small engine needs no slab
+  // Tables are cut from huge pages: on small ones nearly every search misses the TLB. They grow in
+  // much the same order each time, so a slab empties, and is freed, as a whole.
+  using Slab = ZeroedArray<Bucket>;
+  std::array<std::shared_ptr<Slab>, kTables> slabs_;
+  std::shared_ptr<Slab> slab_;
+  size_t used_ = 0;
 };
 
 }  // namespace lockstep

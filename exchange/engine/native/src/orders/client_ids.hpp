@@ -12,15 +12,13 @@ struct NameKey {
   std::string_view text;
   uint64_t key = 0;  // part of the snapshot format: `id_key` of the reference engine
   uint32_t member_id = 0;
-  uint32_t hash = 0;
 
   NameKey() = default;
   // `known` is the key where somebody made it already, else 0.
   [[gnu::always_inline]] NameKey(uint32_t member, std::string_view name, uint64_t known = 0)
       : text(name.data(), name.size()),  // word by word: a wide load would wait for their stores
         key(known ? known : key_of(member, name)),
-        member_id(member),
-        hash(static_cast<uint32_t>(key ^ key >> 32)) {}
+        member_id(member) {}
 
  private:
   static uint64_t fold(uint64_t a, uint64_t b) {
@@ -28,7 +26,7 @@ struct NameKey {
     return static_cast<uint64_t>(m) ^ static_cast<uint64_t>(m >> 64);
   }
   // Up to 8 bytes at the end of a text.
-  static uint64_t tail(const char* p, size_t n) {
+  [[gnu::always_inline]] static uint64_t tail(const char* p, size_t n) {
     if (n >= 8) return load<uint64_t>(p + n - 8);
     if (n >= 4)
       return load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32;
@@ -54,6 +52,7 @@ constexpr bool is_naming(int outcome) {
 // the text, then what few have: the name that a request referred to, and the order that was refused.
 class Remembered {
  public:
+  uint64_t key = 0;  // while it is in the table
   uint64_t order_id = 0;
   uint64_t ts_ns = 0;
   uint32_t member_id = 0;
@@ -137,7 +136,7 @@ class Remembered {
   uint64_t fingerprint_low_ = 0, fingerprint_high_ = 0;
 };
 
-static_assert(sizeof(Remembered) == 40);
+static_assert(sizeof(Remembered) == 48 && alignof(Remembered) == ClientIdTable::kFullUnit);
 
 // Stands for an id of which only the compact record is left.
 inline constexpr Remembered kRetiredName;
@@ -145,9 +144,11 @@ inline constexpr Remembered kRetiredName;
 // Memories by name, one behind the other, and a table that tells where.
 class Names {
  public:
-  void prefetch(uint32_t hash) const { table_.prefetch(hash); }
+  explicit Names(ClientIdTable& table) : table_(table) { table.full = memories_.begin(); }
+
   [[gnu::always_inline]] Remembered* find(const NameKey& key) const {
-    uint32_t place = table_.find(key.hash, [&](uint32_t at) {
+    uint32_t place = table_.find(key.key, [&](uint32_t at) {
+      if (at & ClientIdTable::kRetired) return false;
       const Remembered* found = memory(at);
       return found->member_id == key.member_id && found->name() == key.text;
     });
@@ -163,12 +164,21 @@ class Names {
     void* place = room(Remembered::bytes(name.size(), orig.size(), refused != nullptr));
     return new (place) Remembered(member_id, name, orig, refused);
   }
-  [[gnu::always_inline]] void put(Remembered* r, uint32_t hash) {
-    table_.put({hash, static_cast<uint32_t>(place_of(r))});
+  [[gnu::always_inline]] void put(Remembered* r, uint64_t key) {
+    ++size_;
+    r->key = key;
+    table_.put(key, static_cast<uint32_t>(place_of(r)));
   }
-  void put(Remembered* r) { put(r, NameKey(r->member_id, r->name()).hash); }
-  [[gnu::always_inline]] void erase(const Remembered* r, uint32_t hash) {
-    table_.erase({hash, static_cast<uint32_t>(place_of(r))});
+  void put(Remembered* r) { put(r, NameKey(r->member_id, r->name()).key); }
+  void erase(const Remembered* r) {
+    --size_;
+    table_.erase(r->key, static_cast<uint32_t>(place_of(r)));
+    forget(r);
+  }
+  // Frees a record and leaves its slot in the table to the compact one at `place`.
+  [[gnu::always_inline]] void retire(const Remembered* r, uint32_t place) {
+    --size_;
+    table_.move(r->key, static_cast<uint32_t>(place_of(r)), place);
     forget(r);
   }
   // Frees a record that is not in the table. It keeps its size, which `each` steps over.
@@ -177,7 +187,7 @@ class Names {
     freed->outcome = 0;
     freed->order_id = std::exchange(free_[whole_units(r->bytes()) / kUnit], place_of(r));
   }
-  size_t size() const { return table_.size(); }
+  size_t size() const { return size_; }
   // All that are in the table, in no particular order; `f` may erase the one that it gets.
   template <class F>
   void each(F&& f) const {
@@ -206,7 +216,7 @@ class Names {
     if (memories_.end() == memories_.begin()) [[unlikely]]
       memories_.take(kUnit);  // no memory has place 0
     void* at = memories_.take(whole_units(size));
-    if (place_of(at) > UINT32_MAX) throw std::bad_alloc();
+    if (place_of(at) >= ClientIdTable::kRetired) throw std::bad_alloc();
     return at;
   }
   size_t place_of(const void* at) const {
@@ -214,7 +224,8 @@ class Names {
   }
 
   Arena memories_;
-  NameTable table_;
+  ClientIdTable& table_;
+  size_t size_ = 0;
   uint64_t free_[32] = {};  // lists of free places by size in units, linked through order_id
 };
 

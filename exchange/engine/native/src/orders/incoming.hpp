@@ -89,5 +89,13 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
   else
     s.rest(o);
 }
+// The same, with a shortcut for a plain day or GTC order that meets nothing.
+[[gnu::always_inline]] inline void enter_or_rest(State& s, Emitter& out, Listing& l, Order* o) {
+  bool stays = o->time_in_force == TimeInForce::DAY_ || o->time_in_force == TimeInForce::GTC_;
+  if (stays && o->is_plain() && !l.book.opposite(o->side).is_reached(o->price))
+    s.rest_plain(l, o);
+  else
+    enter(s, out, l, o);
+}
 
 }  // namespace lockstep

@@ -8,7 +8,8 @@
 namespace lockstep {
 
 [[gnu::always_inline]]
-inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_id) {
+inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_id,
+                     bool is_plain = false) {
   Order* o = s.order_pool.take();
   o->order_id = ++s.head.last_order_id;
   o->member_id = c.member_id;
@@ -23,12 +24,16 @@ inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_i
   o->flags = c.flags;
   o->order_qty = o->leaves_qty = c.order_qty;
   o->price = c.price;
-  if (c.expire_ts_ns) s.extras_of(o).expire_ts_ns = c.expire_ts_ns;
+  if (!is_plain && c.expire_ts_ns) s.extras_of(o).expire_ts_ns = c.expire_ts_ns;
   o->entry_ts_ns = o->last_ts_ns = s.now_ns();
   o->name = s.names->make(c.member_id, c.cl_ord_id);
   s.orders.put(o->order_id, o);
-  if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, c));
-  s.reserve(o, 0, 0);
+  if (is_plain) {
+    s.reserve_more(l, s.owner(o), o, c.order_qty, static_cast<i128>(c.order_qty) * c.price);
+  } else {
+    if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, c));
+    s.reserve(o, 0, 0);
+  }
   return o;
 }
 
@@ -50,16 +55,18 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   remember(s, nullptr, origin, EventKind::REJECTED_, reason, 0, "", &refused);
   out.emit(Rejected{static_cast<uint16_t>(reason), refused});
 }
+// `is_plain`: the order will be, as `Order::is_plain` has it.
 [[gnu::always_inline]] inline Order* acknowledge(State& s, Emitter& out, const NewOrder& c,
-                                                 const OrderTerms& terms, const Origin& origin) {
-  Listing& l = *s.listings[c.instrument_id - 1];
-  Order* o = accept(s, l, c, origin.session_id);
+                                                 const OrderTerms& terms, const Origin& origin,
+                                                 bool is_plain = false) {
+  Listing& l = s.at(c.instrument_id);
+  Order* o = accept(s, l, c, origin.session_id, is_plain);
   take_token(s, o->member_id, origin.session_id);
-  if (has_terms(terms)) take_terms(s, l, o, terms);
-  s.watch(o);
+  if (!is_plain && has_terms(terms)) take_terms(s, l, o, terms);
+  if (!is_plain) s.watch(o);
   remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
-  if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+  if (!is_plain && o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
   return o;
 }
 
@@ -71,12 +78,17 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
     enter(s, out, s.at(o), o);
 }
 
-// A function of its own: behind forty ways to be refused the compiler takes this for code that
+// Functions of their own: behind forty ways to be refused the compiler takes this for code that
 // hardly ever runs, and makes it small instead of fast.
 [[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
                                                        const OrderTerms& terms,
                                                        const Origin& origin) {
   start_order(s, out, acknowledge(s, out, c, terms, origin));
+}
+[[gnu::hot, gnu::noinline]] inline void take_plain_order(State& s, Emitter& out, const NewOrder& c,
+                                                         const Origin& origin) {
+  Listing& l = s.at(c.instrument_id);
+  enter_or_rest(s, out, l, acknowledge(s, out, c, kNoTerms, origin, true));
 }
 
 // A quote, an order for a cash amount, or one that was refused for `reason` and may yet be affordable.
@@ -110,6 +122,15 @@ inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerm
   if (Reason reason = refuse_new_order(s, c, origin, terms))
     return new_unusual_order(s, out, c, terms, origin, reason);
   take_new_order(s, out, c, terms, origin);
+}
+// The same without terms. For a plain order the compiler drops the checks that cannot apply.
+[[gnu::hot, gnu::noinline]] inline void new_order(State& s, Emitter& out, const NewOrder& c,
+                                                  const Origin& origin) {
+  if (c.ord_type != OrdType::LIMIT_ || c.flags || c.expire_ts_ns || origin.known) [[unlikely]]
+    return new_order(s, out, c, kNoTerms, origin);
+  if (Reason reason = refuse_new_order(s, c, origin, kNoTerms))
+    return new_unusual_order(s, out, c, kNoTerms, origin, reason);
+  take_plain_order(s, out, c, origin);
 }
 
 }  // namespace lockstep

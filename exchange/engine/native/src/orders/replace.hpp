@@ -44,7 +44,7 @@ inline Reason refuse_new_price(const Listing& l, const Replacement& r) {
   if (!r.order->price || r.order->ord_type == OrdType::PEGGED_)
     return r.command.price ? R::PRICE_NOT_ALLOWED_ : 0;
   if (r.price < 1 || r.price > kPriceMax) return R::INVALID_PRICE_;
-  return r.price % l.instrument.tick_size ? R::PRICE_NOT_A_TICK_MULTIPLE_ : 0;
+  return l.tick.divides(r.price) ? 0 : R::PRICE_NOT_A_TICK_MULTIPLE_;
 }
 inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
   const Order* o = r.order;
@@ -82,7 +82,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (r.order->is_suspended()) return R::ORDER_SUSPENDED_;
   if (!r.changed.price_scaled != !l.scale_flag && r.names_prices()) return R::PRICE_SCALE_MISMATCH_;
   if (r.order_qty < 1 || r.order_qty > l.qty_ceiling()) return R::INVALID_QUANTITY_;
-  if (r.order_qty % l.instrument.lot_size) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
+  if (!l.lot.divides(r.order_qty)) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
   if (Reason why = refuse_new_price(l, r)) return why;
   if (Reason why = refuse_changed_terms(l, r.order, r.order_qty, r.changed)) return why;
   if (l.has_entry_rules)
@@ -113,7 +113,7 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
   bool reduces = r.is_reduction();
   Remembered* name = s.names->make(c.member_id, c.cl_ord_id, c.orig_cl_ord_id);
   remember(s, name, origin, EventKind::REPLACED_, 0, o->order_id, c.orig_cl_ord_id, nullptr);
-  std::string former(o->cl_ord_id());
+  std::string_view former = o->cl_ord_id();  // its record stays until the entry ends
   s.queue_id(std::exchange(o->name, name));
   o->last_ts_ns = s.now_ns();
   if (reduces) {
@@ -138,7 +138,7 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
   if (was_waiting)
     place_stop(s, out, l, o);
   else
-    enter(s, out, l, o);
+    enter_or_rest(s, out, l, o);
 }
 
 }  // namespace lockstep

@@ -81,7 +81,7 @@ bool answer_repeat(State& s, Emitter& out, const Command& c, const Origin& origi
   r->reason = static_cast<uint16_t>(reason);
   r->order_id = order_id;
   r->ts_ns = s.now_ns();
-  s.names->put(r, origin.name.hash);
+  s.names->put(r, origin.name.key);
   if (!is_naming(outcome)) s.queue_id(r);
 }
 

@@ -70,14 +70,13 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   if (o.stp && !is_StpMode(o.stp)) return R::INVALID_STP_MODE_;
   if (o.order_qty < 1 || (o.order_qty > kQtyMax && o.order_qty > l.qty_ceiling()))
     return R::INVALID_QUANTITY_;
-  if (l.instrument.lot_size != 1 && o.order_qty % l.instrument.lot_size)
-    return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
+  if (!l.lot.divides(o.order_qty)) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
   bool priced = o.ord_type == OrdType::LIMIT_ || o.ord_type == OrdType::STOP_LIMIT_ ||
                 o.ord_type == OrdType::TRAILING_STOP_LIMIT_;
   if (priced && !o.price) return R::PRICE_REQUIRED_;
   if (!priced && o.price) return R::PRICE_NOT_ALLOWED_;
   if (o.price < 0 || o.price > kPriceMax) return R::INVALID_PRICE_;
-  if (o.price % l.instrument.tick_size) return R::PRICE_NOT_A_TICK_MULTIPLE_;
+  if (!l.tick.divides(o.price)) return R::PRICE_NOT_A_TICK_MULTIPLE_;
   bool gtd = o.time_in_force == TimeInForce::GTD_;
   if (gtd ? o.expire_ts_ns <= s.now_ns() || o.expire_ts_ns > kTimestampMax : o.expire_ts_ns != 0)
     return R::INVALID_EXPIRE_TIME_;

@@ -48,9 +48,9 @@ inline void forget_ids(State& s, uint64_t used_ns, u128 active_ns) {
     free_order(s, o);
   }
   auto is_gone = [&](const Remembered* r) { return r->ts_ns < used_ns && !named_order(s, r); };
-  std::erase_if(s.recent, [&](const RecentId& id) { return is_gone(id.name); });
+  s.recent.erase_if([&](const RecentId& id) { return is_gone(id.name); });
   s.names->each([&](const Remembered* r) {
-    if (is_gone(r)) s.names->erase(r, NameKey(r->member_id, r->name()).hash);
+    if (is_gone(r)) s.names->erase(r);
   });
   s.retired.expire(used_ns / kSecondNs, 0);
 }
@@ -111,9 +111,9 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
   }
 }
 
-[[gnu::always_inline]] inline void retire(State& s, const RecentId& id, const NameKey& name) {
+[[gnu::always_inline]] inline void retire(State& s, const RecentId& id) {
   const Remembered* r = id.name;
-  RetiredId record{name.key, static_cast<uint32_t>(r->fingerprint()), r->outcome, r->reason,
+  RetiredId record{r->key, static_cast<uint32_t>(r->fingerprint()), r->outcome, r->reason,
                    r->is_refused() ? r->ts_ns / 1'000'000 : r->order_id,
                    id.ts_ns - r->ts_ns > kLateNamesNs};
   if (Order* o = id.order) {
@@ -122,49 +122,27 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
     record.is_day_trade = o->is_day_trade;
     free_order(s, o);
   }
-  s.retired.add(name.member_id, id.ts_ns / kSecondNs, record);
-  s.names->erase(r, name.hash);
+  s.names->retire(r, s.retired.append(r->member_id, id.ts_ns / kSecondNs, record));
 }
-// Retires the ids and finished orders that overflow the recent queue.
-[[gnu::noinline]] inline void after_entry(State& s) {
-  size_t keep = s.window.id_window.recent, count = earlier(s.recent.size(), keep);
-  if (constexpr size_t ahead = 4; count && count <= ahead && keep > 2 * ahead) {
-    // Too few to hide a cache miss behind: fetch for the entries to come.
-    for (size_t left = count; left--; s.recent.pop_front()) {
-      const RecentId &id = s.recent.front(), &soon = s.recent[ahead], &next = s.recent[2 * ahead];
-      prefetch(next.name);
-      prefetch(next.name + 1);
-      NameKey name(soon.name->member_id, soon.name->name());
-      s.names->prefetch(name.hash);
-      s.retired.prefetch(name);
-      if (soon.order) prefetch_whole(soon.order);
-      retire(s, id, NameKey(id.name->member_id, id.name->name()));
+// Retires all but the newest `keep` ids of the recent queue, with their orders; returns how many.
+[[gnu::always_inline]] inline size_t retire_beyond(State& s, size_t keep) {
+  constexpr size_t kNear = 8, kFar = 16;  // how far ahead memory is fetched, also for later entries
+  size_t size = s.recent.size(), count = earlier(size, keep);
+  for (size_t at = 0; at < count; ++at) {
+    if (at + kFar < size) [[likely]] {
+      const RecentId& far = s.recent[at + kFar];
+      prefetch(far.name);
+      prefetch(far.name + 1);
+      if (far.order) prefetch_whole(far.order);
+      s.ids.prefetch(s.recent[at + kNear].name->key);
     }
-    s.retired.flush();
-  } else if (count) {
-    // A few at a time, in three passes: each fetches the memory that the next one needs.
-    constexpr size_t kFew = 32;
-    const RecentId* few[kFew];
-    NameKey names[kFew];
-    auto id = s.recent.begin();
-    for (size_t done = 0; done < count; done += kFew) {
-      size_t size = std::min(kFew, count - done);
-      for (size_t i = 0; i < size; ++i, ++id) {
-        few[i] = &*id;
-        prefetch(id->name);
-        prefetch(id->name + 1);
-      }
-      for (size_t i = 0; i < size; ++i) {
-        names[i] = NameKey(few[i]->name->member_id, few[i]->name->name());
-        s.names->prefetch(names[i].hash);
-        if (few[i]->order) prefetch_whole(few[i]->order);
-      }
-      for (size_t i = 0; i < size; ++i) retire(s, *few[i], names[i]);
-    }
-    s.recent.erase(s.recent.begin(), id);
-    s.retired.flush();
+    retire(s, s.recent[at]);
   }
-  s.retired.collect(2 * count + 64);
+  s.recent.drop_front(count);
+  return count;
+}
+[[gnu::noinline]] inline void after_entry(State& s) {
+  s.retired.collect(2 * retire_beyond(s, s.window.id_window.recent) + 64);
 }
 
 }  // namespace lockstep

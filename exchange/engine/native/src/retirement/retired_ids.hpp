@@ -8,7 +8,6 @@
 
 #include "memory/id_pages.hpp"
 #include "orders/client_ids.hpp"
-#include "retirement/key_index.hpp"
 
 namespace lockstep {
 
@@ -29,18 +28,26 @@ struct [[gnu::packed]] PackedId {
             uint8_t(ord_status), ord_status ? instrument_id : 0u, uint8_t(is_day_trade)};
   }
 };
-static_assert(sizeof(PackedId) == 22);
+static_assert(sizeof(PackedId) == ClientIdTable::kRetiredSize);
 
 class RetiredIds {
  public:
   uint64_t id_base = 0;
 
+  explicit RetiredIds(ClientIdTable& table) : index_(table) { table.retired = region_.begin(); }
+
   size_t size() const { return size_; }
-  [[gnu::always_inline]] void prefetch(const NameKey& name) const { index_.prefetch(name.key); }
-  [[gnu::always_inline]] const PackedId* find(const NameKey& name) const {
-    auto is_own = [&](uint32_t place) { return is_visible(place, name.member_id); };
-    uint32_t place = index_.find(name.key, is_own);
-    return place ? records_ + place : nullptr;
+  // Of ids with the same key the newest counts, wherever the table has put them.
+  const PackedId* find(const NameKey& name) const {
+    uint32_t newest = 0;
+    index_.find(name.key, [&](uint32_t found) {
+      uint32_t place = found ^ kRetired;
+      if (found & kRetired && chunks_[place / kChunk].member_id == name.member_id &&
+          (!newest || position_of(place) > position_of(newest)))
+        newest = place;
+      return false;
+    });
+    return newest && is_visible(newest, name.member_id) ? records_ + newest : nullptr;
   }
   // The record of the last id of a member's order.
   const PackedId* order(uint32_t member_id, uint64_t order_id) const {
@@ -55,9 +62,9 @@ class RetiredIds {
       return !is_visible(place, owner) || f(records_[place]);
     });
   }
-  // Appends a record, which can be found by its key after `flush`.
-  [[gnu::always_inline]] void add(uint32_t member_id, uint64_t second, const RetiredId& r,
-                                  bool is_released = false, bool starts_run = false) {
+  // Appends a record and returns its place, which the caller enters in the table.
+  [[gnu::always_inline]] uint32_t append(uint32_t member_id, uint64_t second, const RetiredId& r,
+                                         bool is_released = false, bool starts_run = false) {
     if (member_id >= queues_.size() || !queues_[member_id]) [[unlikely]] add_queue(member_id);
     Queue& q = *queues_[member_id];
     Run* run = q.first == q.end ? nullptr : &q.runs.back();
@@ -74,17 +81,23 @@ class RetiredIds {
                        (r.ord_status ? r.instrument_id : r.reason) & 0xFFFFFFu, r.fingerprint};
     ++size_;
     if (r.ord_status) by_order_.put(r.ref, place, member_id);
+    return place | kRetired;
+  }
+  // Appends a record of a snapshot, which can be found by its key after `flush`.
+  void add(uint32_t member_id, uint64_t second, const RetiredId& r, bool is_released = false,
+           bool starts_run = false) {
+    uint32_t place = append(member_id, second, r, is_released, starts_run);
     index_.prefetch(r.key);
-    if (uint32_t due = std::exchange(pending_[size_ % kAhead], place)) index_.put(due);
+    enter(std::exchange(pending_[size_ % kAhead], place));
   }
   // Frees an id for an order from another shard. Its record stays, under an unused key.
   void hide(const NameKey& name) {
     const PackedId* found = find(name);
     if (!found) return;
     auto place = static_cast<uint32_t>(found - records_);
-    index_.erase(place);
+    index_.erase(found->key, place | kRetired);
     records_[place].key = ~(found->key ^ found->full_ref(id_base));
-    index_.put(place);
+    enter(place | kRetired);
   }
   // Calls `f(member_id, record)` for the runs since a second, while it returns true.
   template <class F>
@@ -96,8 +109,7 @@ class RetiredIds {
     });
   }
   void flush() {
-    for (uint32_t& place : pending_)
-      if (place) index_.put(std::exchange(place, 0));
+    for (uint32_t& place : pending_) enter(std::exchange(place, 0));
   }
   // Expires the runs before a second, but leaves each member at least `keep` ids.
   void expire(uint64_t before_second, uint64_t keep) {
@@ -139,7 +151,7 @@ class RetiredIds {
       Queue& q = *expired_.back();
       auto place = static_cast<uint32_t>(q.head * kChunk + q.collected++ % kChunk);
       if (place % kChunk + kAhead < kChunk) index_.prefetch(records_[place + kAhead].key);
-      index_.erase(place);
+      index_.erase(records_[place].key, place | kRetired);
       if (records_[place].ord_status) by_order_.erase(id_base + records_[place].ref);
       if (q.collected % kChunk == 0) free_.push_back(std::exchange(q.head, chunks_[q.head].next));
       if (q.collected == q.first) expired_.pop_back();
@@ -162,6 +174,7 @@ class RetiredIds {
   }
 
  private:
+  static constexpr uint32_t kRetired = ClientIdTable::kRetired;
   static constexpr size_t kChunk = 256, kAhead = 16;
   struct Run {
     uint64_t second : 48, count : 16;
@@ -178,11 +191,14 @@ class RetiredIds {
     std::deque<Run> runs;
   };
 
+  void enter(uint32_t place) {
+    if (place) index_.put(records_[place ^ kRetired].key, place);
+  }
+  uint64_t position_of(uint32_t place) const { return chunks_[place / kChunk].position + place % kChunk; }
   bool is_visible(uint32_t place, uint32_t member_id) const {
-    const Chunk& chunk = chunks_[place / kChunk];
-    if (chunk.member_id != member_id) return false;
+    if (chunks_[place / kChunk].member_id != member_id) return false;
     const Queue& q = *queues_[member_id];
-    uint64_t position = chunk.position + place % kChunk;
+    uint64_t position = position_of(place);
     return position >= q.first && !(position < q.released && records_[place].is_aged);
   }
   [[gnu::noinline]] void add_queue(uint32_t member_id) {
@@ -191,7 +207,7 @@ class RetiredIds {
   }
   [[gnu::noinline]] void add_chunk(Queue& q, uint32_t member_id) {
     while (free_.empty()) {
-      if (chunks_.size() == UINT32_MAX / kChunk) throw std::bad_alloc();
+      if (chunks_.size() == kRetired / kChunk) throw std::bad_alloc();
       region_.take(kChunk * sizeof(PackedId));
       if (!chunks_.empty()) free_.push_back(static_cast<uint32_t>(chunks_.size()));  // 0 = none
       chunks_.emplace_back();
@@ -212,7 +228,7 @@ class RetiredIds {
   std::vector<std::unique_ptr<Queue>> queues_;  // by member id
   std::vector<Queue*> expired_;                 // that have records to collect
   IdPages by_order_;
-  KeyIndex<PackedId> index_{records_};
+  ClientIdTable& index_;
 };
 
 }  // namespace lockstep

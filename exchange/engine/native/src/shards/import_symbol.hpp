@@ -40,7 +40,7 @@ inline Listing* listing_named(State& s, std::string_view symbol) {
     if (AccountEntry* a = s.account(row.account_id); !a || a->row.member_id != row.member_id)
       return refuse(R::UNKNOWN_ACCOUNT_, std::to_string(row.account_id));
   std::unordered_set<const Remembered*> finished;
-  for (const RecentId& id : s.recent) finished.insert(id.name);
+  for (size_t at = 0; at < s.recent.size(); ++at) finished.insert(s.recent[at].name);
   for (const MovedOrder& row : d.parcel.orders)
     if (auto* known = s.names->find(row.order.member_id, row.order.cl_ord_id); known && !finished.contains(known))
       return refuse(R::CANNOT_MOVE_, "member " + s.member(known->member_id)->name + " uses cl_ord_id " +
@@ -55,9 +55,7 @@ class Import {
     take_settings();
     take_session();
     take_accounts();
-    for (; !s.recent.empty(); s.recent.pop_front())
-      retire(s, s.recent.front(), {s.recent.front().name->member_id, s.recent.front().name->name()});
-    s.retired.flush();
+    retire_beyond(s, 0);
     for (const MovedOrder& row : p.orders) take_order(row);
     take_places();
     take_used_ids();
@@ -226,7 +224,7 @@ class Import {
   void take_used_ids() {
     if (p.used_ids.empty()) return;
     std::vector<std::pair<uint32_t, uint64_t>> known;
-    s.names->each([&](const Remembered* r) { known.emplace_back(r->member_id, NameKey(r->member_id, r->name()).key); });
+    s.names->each([&](const Remembered* r) { known.emplace_back(r->member_id, r->key); });
     std::sort(known.begin(), known.end());
     for (auto [member_id, key] : p.used_ids) {
       NameKey name;

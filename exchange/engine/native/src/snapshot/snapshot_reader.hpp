@@ -102,7 +102,7 @@ class SnapshotReader {
     size_t at = kRefusedName + 1 + row[kRefusedName];
     if (length <= at || length < at + 1 + row[at]) return;
     std::string_view name(reinterpret_cast<const char*>(row + at + 1), row[at]);
-    state_->names->prefetch(NameKey(lockstep::load<uint32_t>(row), name).hash);
+    state_->ids.prefetch(NameKey(lockstep::load<uint32_t>(row), name).key);
   }
   template <class T>
   static T& known(T* found, const char* what) {

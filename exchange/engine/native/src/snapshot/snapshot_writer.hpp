@@ -388,7 +388,10 @@ class SnapshotWriter {
     for (auto& [id, r] : s_.trades.recalled) row(r);
     end();
     begin();
-    for (const RecentId& id : s_.recent) row(RecentRow{id.ts_ns, id.name->member_id, id.name->name()});
+    for (size_t at = 0; at < s_.recent.size(); ++at) {
+      const RecentId& id = s_.recent[at];
+      row(RecentRow{id.ts_ns, id.name->member_id, id.name->name()});
+    }
     end();
     begin();
     s_.retired.each_run([&](const RunRow& head, uint16_t count, auto& next) {

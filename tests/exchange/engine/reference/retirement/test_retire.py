@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.engine.reference.retirement.retired_ids import id_key
 from exchange.model import event as e
 from exchange.model.command import CancelOrder, CloseSession, EpochStarted, OpenSession
 from exchange.model.enums import OrdStatus, TimeInForce
@@ -69,6 +70,18 @@ def test_a_retired_id_keeps_its_outcome_and_stays_unique(venue):
     assert (retry.reason, retry.order) == (rejected.reason, rejected.order)
     assert venue.told(buy(1, "a", 20, 1000)) == ["rejected a DUPLICATE_CL_ORD_ID"]
     assert not venue.is_retry(ioc(2, "a"))
+
+
+def test_of_retired_ids_with_one_key_the_newest_counts(venue):
+    older, newer = "A" * 16, "00003102EJxFfm3w"
+    assert id_key(1, older) == id_key(1, newer)
+    venue.window(recent=1)
+    venue.send(ioc(1, older), ioc(1, newer))
+    venue.churn()
+    for _ in range(2):
+        assert not venue.is_retry(ioc(1, older))
+        assert venue.is_retry(ioc(1, newer))
+        venue.later(1)
 
 
 def test_a_cancel_of_a_retired_order_is_too_late_for_its_owner_only(venue):

@@ -1,4 +1,4 @@
-"""The table of names finds every name, however many there are and whatever their hashes are."""
+"""The table of client order ids finds each, however many there are and whatever their keys are."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ import pytest
 from exchange.engine.native import generate
 
 SOURCES = Path(generate.__file__).parent / "src"
-CHECK = Path(__file__).with_name("name_table_check.cpp")
+CHECK = Path(__file__).with_name("id_table_check.cpp")
 
 
 @pytest.mark.skipif(shutil.which("g++") is None, reason="no g++ is installed")
-def test_every_name_is_found_also_where_a_member_makes_hashes_meet(tmp_path: Path) -> None:
+def test_every_id_is_found_also_where_keys_collide(tmp_path: Path) -> None:
     """R10.1: a used cl_ord_id is known for the whole day."""
     program = tmp_path / "check"
     flags = (
