@@ -35,6 +35,7 @@ from tests.bench.links_bench import bench_links
 from tests.bench.longevity_bench import bench_day_end, bench_memory
 from tests.bench.machine import machine
 from tests.bench.market_data_bench import bench_market_data
+from tests.bench.move_bench import bench_move
 from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
 from tests.bench.replicated_bench import bench_replicated
@@ -56,6 +57,7 @@ SECTIONS: dict[str, Bench] = {
     "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
     "shards": lambda report, where, quick: bench_shards(report, where, quick=quick),
+    "move": lambda report, where, quick: bench_move(report, where, quick=quick),
     "fix": lambda report, where, quick: bench_fix(report, where, quick=quick),
     "codec": lambda report, _, quick: bench_codec(report, quick=quick),
     "core": lambda report, _, quick: bench_core(report, quick=quick),

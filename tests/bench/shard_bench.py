@@ -31,11 +31,11 @@ def bench_shards(report: Report, where: Path, *, quick: bool) -> None:
     try:
         for count, data in places.items():
             options = "--single --port 0 --detach --no-services --no-demo-setup"
-            _exchange("up", "--data", data, "--shards", count, *options.split())
+            run_exchange("up", "--data", data, "--shards", count, *options.split())
         samples = asyncio.run(_measure(places, *((4000, 1) if quick else (40_000, 5))))
     finally:
         for data in places.values():
-            _exchange("down", "--data", data)
+            run_exchange("down", "--data", data)
     for size in SIZES:
         for part in ("venue", "client"):
             one, many = (samples[size, part, count] for count in counts)
@@ -45,12 +45,14 @@ def bench_shards(report: Report, where: Path, *, quick: bool) -> None:
             report.value(f"{name}.ratio", [b / a for a, b in zip(one, many, strict=True)], "ratio")
 
 
-def _exchange(*arguments) -> None:
+def run_exchange(*arguments) -> None:
+    """Run the `exchange` command."""
     command = [sys.executable, "-m", "cli.exchange", *map(str, arguments)]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
-def _cpu_s(data: Path) -> float:
+def venue_cpu_s(data: Path) -> float:
+    """The CPU time of a venue's processes so far."""
     pids = [running(path).pid for path in (data, *data.glob("shards/*/"))]
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # Linux's clock of a process
 
@@ -88,11 +90,11 @@ async def _run(data, traders, orders, size):
     async def trade(session, batches):
         return [await session.send(batch) for batch in batches]
 
-    before = _cpu_s(data), time.process_time()
+    before = venue_cpu_s(data), time.process_time()
     answers = await asyncio.gather(*(trade(*one) for one in work))
     client_s = time.process_time() - before[1]
     await asyncio.sleep(0.3)  # the event index is written behind
-    venue_s = _cpu_s(data) - before[0]
+    venue_s = venue_cpu_s(data) - before[0]
     results = [result for batches in answers for batch in batches for result in batch]
     if not all(result.reports and result.reports[0].order_id for result in results):
         raise RuntimeError("an order was not accepted")

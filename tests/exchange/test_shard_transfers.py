@@ -9,7 +9,11 @@ from decimal import Decimal
 
 import pytest
 
-from exchange.api.v1.shard_transfer_service_pb2 import SendFundsRequest
+from exchange.api.v1.shard_transfer_service_pb2 import (
+    ExportSymbolRequest,
+    MoveStep,
+    SendFundsRequest,
+)
 from exchange.client import ClientError, RefusedError
 from exchange.client.caller import Caller
 from exchange.client.messages import AccountLimits
@@ -137,6 +141,15 @@ async def test_a_refused_move_leaves_the_symbol_trading(tmp_path):
         with pytest.raises(RefusedError, match="bob uses cl_ord_id second on both"):
             await rig.admin.move_symbol("ABC")
         await assert_book_is_on(rig, "s1")
+
+
+async def test_a_mass_cancel_of_a_symbol_in_transit_is_refused(tmp_path):
+    async with sharded(tmp_path) as rig:
+        step = MoveStep(request_id="out", symbol="ABC", number=1)
+        home = await rig.admin.shard("s1")
+        await home.transfer_call("ExportSymbol", ExportSymbolRequest(step=step))
+        with pytest.raises(RefusedError, match="ABC is moving"):
+            await rig.client("alice", routed=False).mass_cancel(symbol="ABC")
 
 
 class Killed(BaseException):

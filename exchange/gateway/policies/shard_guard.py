@@ -28,7 +28,7 @@ from exchange.gateway.ports import Core
 from exchange.gateway.translate.admin_outcome import raise_if_refused
 from exchange.gateway.translate.field_checks import fault
 from exchange.model.codec import encode_command
-from exchange.model.enums import KillScope
+from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.record_store import ANY_VERSION, PutRecord
 from exchange.model.reject import RejectReason
 from exchange.model.shards import (
@@ -52,6 +52,11 @@ SYMBOL_LISTS = {
     "GetTradingStatus": ("statuses",),
     "GetRiskSettings": ("fee_schedules", "volumes", "restrictions"),
 }
+LOST_IN_TRANSIT = frozenset(
+    "MassCancelOrders CancelAllOrders EngageKillSwitch AddRestriction RemoveRestriction "  # noqa: SIM905
+    "SetFeeSchedule SetAverageDailyVolume".split()
+)
+"""The engine would accept these for a symbol that has left, where they have no effect."""
 UNROUTED_SERVICES = ("ShardService", "ShardTransferService", "EventService")
 
 
@@ -108,6 +113,8 @@ class ShardGuard:
                     shards.refuse_elsewhere(entry.symbol)
         elif symbol := symbol_reader(rpc)(request):
             shards.refuse_elsewhere(symbol)
+            if rpc in LOST_IN_TRANSIT:
+                self._refuse_in_transit(symbol)
         elif rpc in HOME_ONLY or _writes_shared_record(rpc, request):
             if known == MIRROR:
                 require(call.principal, Permission.SERVICE)
@@ -116,6 +123,11 @@ class ShardGuard:
         else:
             for symbol in getattr(request, "symbols", ()):
                 shards.refuse_elsewhere(symbol)
+
+    def _refuse_in_transit(self, symbol: str) -> None:
+        listed = self._directory.instrument_by_symbol(symbol)
+        if listed and listed.status == InstrumentStatus.MOVED:
+            raise ClientFault("SYMBOL_MOVED", f"{symbol} is moving to another shard; try again")
 
     async def _submit(self, handler: Handler, request: Any, call: Call) -> Any:
         response = await handler(request, call)

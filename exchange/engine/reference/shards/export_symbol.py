@@ -165,10 +165,23 @@ def _export(state: State, out: Emitter, command: ExportSymbol) -> None:
 def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
     session, risk, number = listing.session, state.risk, listing.instrument.instrument_id
     head = p.MovedSymbol(
-        *(state.now_ns, listing.phase, session.halted_from, session.holds, int(session.is_barred)),
-        *(session.levels_tripped, int(session.has_traded), session.auction_close),
-        *(session.dynamic_base, listing.last_price, listing.last_qty, *listing.peg_reference),
-        *(risk.adv_qty.get(number, 0), session.rules, listing.dark.rules, listing.instrument),
+        exported_ns=state.now_ns,
+        phase=listing.phase,
+        halted_from=session.halted_from,
+        holds=session.holds,
+        is_barred=int(session.is_barred),
+        levels_tripped=session.levels_tripped,
+        has_traded=int(session.has_traded),
+        auction_close=session.auction_close,
+        dynamic_base=session.dynamic_base,
+        last_price=listing.last_price,
+        last_qty=listing.last_qty,
+        peg_bid=listing.peg_reference[0],
+        peg_ask=listing.peg_reference[1],
+        adv_qty=risk.adv_qty.get(number, 0),
+        rules=session.rules,
+        dark_rules=listing.dark.rules,
+        instrument=listing.instrument,
     )
     places = [*listing.book.queued_ids(), *(order.order_id for order in listing.dark.by_place())]
     open_ids = {order.order_id for order in orders}

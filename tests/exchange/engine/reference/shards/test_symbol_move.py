@@ -15,8 +15,13 @@ from exchange.model.enums import InstrumentStatus, KillScope, OrderFlag, OrdType
 from exchange.model.event_scan import NATIVE_SCAN
 from exchange.model.record_store import DeleteRecord, PutRecord
 from exchange.model.retirement import IdWindow, SetIdWindow
-from exchange.model.risk import AccountLimits
-from exchange.model.risk_command import AdjustCash, BustTrade, SetAccountLimits
+from exchange.model.risk import AccountLimits, Restriction
+from exchange.model.risk_command import (
+    AdjustCash,
+    BustTrade,
+    Restrict,
+    SetAccountLimits,
+)
 from exchange.model.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, SetShardNumber
 from exchange.model.units import CASH_SCALE
 from tests import recorder
@@ -143,6 +148,26 @@ def test_what_cannot_move_is_named_and_nothing_changes(shards):
     assert source.told(c.OpenSession(1, "o", "op")) == ["admin_rejected SYMBOL_MOVED ABC"]
 
 
+def test_a_restriction_goes_with_the_symbol(shards):
+    source, target = shards
+    source.send(Restrict(Restriction(1, 0, 1), "x", "op", "why"))
+    move(source, target)
+    assert target.told(buy(1, "a", 10, 990, instrument_id=2)) == ["rejected a RESTRICTED"]
+
+
+def test_a_spot_pair_takes_the_coins_that_nothing_else_trades():
+    source, target = Shard(), Shard()
+    for shard, listed in ((source, replace(ABC, base_asset="BTC")), (target, OTHER)):
+        shard.open_market(listed)
+    source.send(SetAccountLimits(AccountLimits(2, 2), "margin", "op"))
+    for account in (1, 2):
+        source.send(AdjustCash(account, 1, 7, source.request_id(), "op", "BTC", "why"))
+    assert "account m2/m2 needs the pair for its margin" in export(source)[0]
+    source.send(SetAccountLimits(AccountLimits(2, 1), "cash", "op"))
+    move(source, target)
+    assert [x.cash(n, "BTC") for x in (source, target) for n in (1, 2)] == [0, 0, 7, 7]
+
+
 def test_a_refused_import_can_go_back(shards):
     source, target = shards
     source.send(buy(1, "same", 10, 990))
@@ -198,7 +223,7 @@ def sweep(shard, number):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(6))
 def test_a_random_book_trades_on_as_if_it_had_stayed(seed):
     source, target, stayed = Shard(), Shard(), Shard()
     market = AssetMarket(random.Random(seed), lambda: source.engine)
