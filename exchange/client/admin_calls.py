@@ -182,6 +182,26 @@ class AdminCalls(MarketCalls):
         )
         return await self._keyed(self._admin.SplitInstrument, request)
 
+    async def apply_ex_date(
+        self,
+        symbol: str,
+        reason: str,
+        *,
+        ratio: tuple[int, int] = (0, 0),
+        dividend: int = 0,
+        request_id: str | None = None,
+    ) -> pb.ApplyExDateResponse:
+        """Split by `ratio` (new, old) or detach a `dividend` in price units, adjusting orders."""
+        request = pb.ApplyExDateRequest(
+            request_id=request_id or new_id(),
+            symbol=symbol,
+            num=ratio[0],
+            den=ratio[1],
+            dividend=dividend,
+            reason=reason,
+        )
+        return await self._keyed(self._admin.ApplyExDate, request)
+
     async def create_member(
         self, name: str, *, lei: str = "", request_id: str | None = None
     ) -> pb.CreateMemberResponse:

@@ -316,6 +316,7 @@ class Client:
     create_instrument = _blocking(AsyncClient.create_instrument)
     create_instruments = _blocking(AsyncClient.create_instruments)
     update_instrument = _blocking(AsyncClient.update_instrument)
+    apply_ex_date = _blocking(AsyncClient.apply_ex_date)
     split_instrument = _blocking(AsyncClient.split_instrument)
     create_member = _blocking(AsyncClient.create_member)
     update_member = _blocking(AsyncClient.update_member)

@@ -15,7 +15,7 @@ from enum import IntEnum
 import msgspec
 
 from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
-from exchange.model.corporate_action import SplitInstrument
+from exchange.model.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.dark import SetDarkRules
 from exchange.model.instrument import BASIC_FIELDS, Instrument
 from exchange.model.quote_protection import SetQuoteProtection
@@ -84,6 +84,7 @@ class CommandKind(IntEnum):
     TRANSFER = 102
     SET_WITHDRAWAL_HOLD = 103
     SET_QUOTE_PROTECTION = 104
+    APPLY_EX_DATE = 105
     SET_SHARD_NUMBER = 110
     MOVE_FUNDS = 111
     EXPORT_SYMBOL = 112
@@ -376,6 +377,7 @@ Command = (
     | CreateInstrument
     | UpdateInstrument
     | SplitInstrument
+    | ApplyExDate
     | CreateMember
     | UpdateMember
     | CreateAccount

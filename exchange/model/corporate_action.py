@@ -1,4 +1,4 @@
-"""Corporate actions: a split of an instrument, as command and event (RULEBOOK R1.2, R9.4)."""
+"""Corporate actions: splits and ex-dates, as commands and event (RULEBOOK R1.2, R9.4)."""
 
 from __future__ import annotations
 
@@ -14,6 +14,18 @@ class SplitInstrument(msgspec.Struct, frozen=True, gc=False):
     instrument_id: int
     num: int
     den: int
+    request_id: str
+    operator: str
+    reason: str
+
+
+class ApplyExDate(msgspec.Struct, frozen=True, gc=False):
+    """A split, or with the ratio 1/1 a `dividend` in price units, that adjusts open orders."""
+
+    instrument_id: int
+    num: int
+    den: int
+    dividend: int
     request_id: str
     operator: str
     reason: str

@@ -208,6 +208,9 @@ COMMANDS[C.REPLACE_ORDER_WITH_TERMS] = Layout(
     COMMANDS[C.REPLACE_ORDER],
     CHANGED_TERMS,
 )
+COMMANDS[C.APPLY_EX_DATE] = Layout(
+    ca.ApplyExDate, f"instrument_id u32, num u32, den u32, dividend i64, {_PER_CLASS}"
+)
 COMMANDS[C.SET_SHARD_NUMBER] = Layout(st.SetShardNumber, "number u32, request_id id, operator name")
 COMMANDS[C.MOVE_FUNDS] = Layout(
     st.MoveFunds,

@@ -18,7 +18,7 @@ from exchange.model import auction_command as ac
 from exchange.model import command as c
 from exchange.model import risk_command as rc
 from exchange.model.command import CommandKind as K
-from exchange.model.corporate_action import SplitInstrument
+from exchange.model.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.enums import (
     AssetClass,
     BreakerScope,
@@ -349,6 +349,9 @@ _OPERATORS: dict[K, Callable[[WholeTrader], c.Command]] = {
     K.EPOCH_STARTED: lambda t: c.EpochStarted(t.number(1, 99), "n1"),
     K.SPLIT_INSTRUMENT: lambda t: SplitInstrument(
         t.number(1, 4), t.number(0, 3), t.number(1, 3), *t.told()
+    ),
+    K.APPLY_EX_DATE: lambda t: ApplyExDate(
+        t.number(1, 4), t.number(1, 2), 1, t.number(0, 1), *t.told()
     ),
     K.RECORD_MEMBERSHIP: lambda t: c.RecordMembership(
         t.number(1, 9), 1, t.number(1, 9), "n1", "continue", "n1 n2", "n2 joined"

@@ -111,6 +111,32 @@ class SplitInstrumentResponse(_message.Message):
     canceled_count: int
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., instrument: _Optional[_Union[_common_pb2.Instrument, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., canceled_count: _Optional[int] = ...) -> None: ...
 
+class ApplyExDateRequest(_message.Message):
+    __slots__ = ("request_id", "symbol", "num", "den", "dividend", "reason")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    NUM_FIELD_NUMBER: _ClassVar[int]
+    DEN_FIELD_NUMBER: _ClassVar[int]
+    DIVIDEND_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    symbol: str
+    num: int
+    den: int
+    dividend: int
+    reason: str
+    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., num: _Optional[int] = ..., den: _Optional[int] = ..., dividend: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class ApplyExDateResponse(_message.Message):
+    __slots__ = ("header", "poss_dup", "canceled_count")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    CANCELED_COUNT_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    canceled_count: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., canceled_count: _Optional[int] = ...) -> None: ...
+
 class UpdateInstrumentRequest(_message.Message):
     __slots__ = ("request_id", "instrument", "update_mask", "new_symbol")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]

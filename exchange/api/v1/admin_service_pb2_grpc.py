@@ -55,6 +55,11 @@ class AdminServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentResponse.FromString,
                 _registered_method=True)
+        self.ApplyExDate = channel.unary_unary(
+                '/exchange.api.v1.AdminService/ApplyExDate',
+                request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateResponse.FromString,
+                _registered_method=True)
         self.CreateMember = channel.unary_unary(
                 '/exchange.api.v1.AdminService/CreateMember',
                 request_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.CreateMemberRequest.SerializeToString,
@@ -184,6 +189,13 @@ class AdminServiceServicer:
 
     def SplitInstrument(self, request, context):
         """Splits an instrument while it is closed: positions, prices and volume (RULEBOOK R1.2).
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ApplyExDate(self, request, context):
+        """Splits an instrument or detaches a dividend, and adjusts its open limit orders (RULEBOOK R1.2).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -351,6 +363,11 @@ def add_AdminServiceServicer_to_server(servicer, server):
                     servicer.SplitInstrument,
                     request_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentResponse.SerializeToString,
+            ),
+            'ApplyExDate': grpc.unary_unary_rpc_method_handler(
+                    servicer.ApplyExDate,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateResponse.SerializeToString,
             ),
             'CreateMember': grpc.unary_unary_rpc_method_handler(
                     servicer.CreateMember,
@@ -562,6 +579,33 @@ class AdminService:
             '/exchange.api.v1.AdminService/SplitInstrument',
             exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_admin__service__pb2.SplitInstrumentResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ApplyExDate(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.AdminService/ApplyExDate',
+            exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_admin__service__pb2.ApplyExDateResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -46,6 +46,8 @@ class AdminServiceStub:
     """Changes an instrument; tick_size, lot_size and qty_decimals only while it has no open orders."""
     SplitInstrument: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SplitInstrumentRequest, _admin_service_pb2.SplitInstrumentResponse]
     """Splits an instrument while it is closed: positions, prices and volume (RULEBOOK R1.2)."""
+    ApplyExDate: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ApplyExDateRequest, _admin_service_pb2.ApplyExDateResponse]
+    """Splits an instrument or detaches a dividend, and adjusts its open limit orders (RULEBOOK R1.2)."""
     CreateMember: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CreateMemberRequest, _admin_service_pb2.CreateMemberResponse]
     """Adds a member with one account of the same name."""
     UpdateMember: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateMemberRequest, _admin_service_pb2.UpdateMemberResponse]
@@ -100,6 +102,8 @@ class AdminServiceAsyncStub(AdminServiceStub):
     """Changes an instrument; tick_size, lot_size and qty_decimals only while it has no open orders."""
     SplitInstrument: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SplitInstrumentRequest, _admin_service_pb2.SplitInstrumentResponse]  # type: ignore[assignment]
     """Splits an instrument while it is closed: positions, prices and volume (RULEBOOK R1.2)."""
+    ApplyExDate: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ApplyExDateRequest, _admin_service_pb2.ApplyExDateResponse]  # type: ignore[assignment]
+    """Splits an instrument or detaches a dividend, and adjusts its open limit orders (RULEBOOK R1.2)."""
     CreateMember: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateMemberRequest, _admin_service_pb2.CreateMemberResponse]  # type: ignore[assignment]
     """Adds a member with one account of the same name."""
     UpdateMember: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateMemberRequest, _admin_service_pb2.UpdateMemberResponse]  # type: ignore[assignment]
@@ -175,6 +179,14 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.SplitInstrumentResponse, _abc.Awaitable[_admin_service_pb2.SplitInstrumentResponse]]:
         """Splits an instrument while it is closed: positions, prices and volume (RULEBOOK R1.2)."""
+
+    @_abc_1.abstractmethod
+    def ApplyExDate(
+        self,
+        request: _admin_service_pb2.ApplyExDateRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_service_pb2.ApplyExDateResponse, _abc.Awaitable[_admin_service_pb2.ApplyExDateResponse]]:
+        """Splits an instrument or detaches a dividend, and adjusts its open limit orders (RULEBOOK R1.2)."""
 
     @_abc_1.abstractmethod
     def CreateMember(

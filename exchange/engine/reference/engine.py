@@ -45,6 +45,7 @@ from exchange.engine.reference import queries
 from exchange.engine.reference.accounts import portfolio
 from exchange.engine.reference.accounts.bust import BUST_RULES
 from exchange.engine.reference.accounts.cash import CASH_RULES
+from exchange.engine.reference.accounts.ex_date import EX_DATE_RULES
 from exchange.engine.reference.accounts.split import SPLIT_RULES
 from exchange.engine.reference.accounts.transfer import TRANSFER_RULES
 from exchange.engine.reference.auctions.calls import publish_indicative
@@ -150,6 +151,7 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **BUST_RULES,
     **EMERGENCY_RULES,
     **SPLIT_RULES,
+    **EX_DATE_RULES,
     **DARK_RULES,
     **RECORD_RULES,
     **TRANSFER_RULES,

@@ -22,7 +22,7 @@ RULES: dict[str, dict[P, str]] = {
         P.MEMBER_ADMIN: "CreateMember UpdateMember CreateAccount UpdateAccount",
         P.MARKET_CONTROL: "CreateInstrument UpdateInstrument SplitInstrument OpenSession "
         "CloseSession SetPhase SetTradingRules SetSchedule SetDayEnds SetIndex "
-        "BatchCreateInstruments",
+        "BatchCreateInstruments ApplyExDate",
         P.HALT: "HaltTrading ResumeTrading EngageKillSwitch ReleaseKillSwitch CancelAllOrders",
     },
     "AlgoService": {

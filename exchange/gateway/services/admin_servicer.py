@@ -25,7 +25,7 @@ from exchange.model.command import (
     UpdateInstrument,
     UpdateMember,
 )
-from exchange.model.corporate_action import SplitInstrument
+from exchange.model.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.enums import Standing
 from exchange.model.instrument import Account, Member
 
@@ -106,6 +106,25 @@ class AdminServicer(AuctionControl):
         )
         answer.canceled_count = outcome.canceled_count
         answer.instrument.CopyFrom(await self._instrument(command.instrument_id))
+        return answer
+
+    async def ApplyExDate(
+        self, request: pb.ApplyExDateRequest, call: Call
+    ) -> pb.ApplyExDateResponse:
+        """Split an instrument or detach a dividend, and adjust its orders."""
+        by = self._desk.signature(call, request.request_id)
+        symbol = fields.required_name(request.symbol, "symbol")
+        num, den = (request.num, request.den) if request.num or request.den else (1, 1)
+        command = ApplyExDate(
+            **by,
+            instrument_id=instrument_filter(symbol, self._core.directory),
+            num=num,
+            den=den,
+            dividend=request.dividend,
+            reason=fields.text(request.reason, "reason"),
+        )
+        answer, outcome = await self._desk.carry_out(command, pb.ApplyExDateResponse)
+        answer.canceled_count = outcome.canceled_count
         return answer
 
     async def CreateMember(

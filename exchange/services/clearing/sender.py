@@ -38,10 +38,10 @@ class Sender:
         shard = self._ctx.shard_of(security.symbol) if security else self._ctx.home
         await shard.client.transfer(legs, self._reason, allow_overdraft=True, request_id=self._id)
 
-    async def cancel_orders(self, instrument: int) -> None:
-        """Cancel an instrument's open orders."""
-        await self._client.cancel_all(
-            self._reason, symbol=self._symbol(instrument), request_id=self._id
+    async def lower_bids(self, instrument: int, dividend: int) -> None:
+        """Adjust open orders for a dividend in price units."""
+        await self._client.apply_ex_date(
+            self._symbol(instrument), self._reason, dividend=dividend, request_id=self._id
         )
 
     async def close(self, instrument: int) -> None:
@@ -53,9 +53,9 @@ class Sender:
         await self._client.open_session(self._symbol(instrument), request_id=self._id)
 
     async def split(self, instrument: int, ratio: tuple[int, int]) -> None:
-        """Split an instrument."""
-        await self._client.split_instrument(
-            self._symbol(instrument), *ratio, self._reason, request_id=self._id
+        """Split an instrument and adjust its open orders."""
+        await self._client.apply_ex_date(
+            self._symbol(instrument), self._reason, ratio=ratio, request_id=self._id
         )
 
     async def rename(self, instrument: int, symbol: str) -> None:

@@ -21,6 +21,7 @@
 #include "control/schedule.hpp"
 #include "control/sessions.hpp"
 #include "snapshot/snapshot_reader.hpp"
+#include "accounts/ex_date.hpp"
 #include "accounts/split.hpp"
 #include "accounts/transfer.hpp"
 #include "control/record_store.hpp"

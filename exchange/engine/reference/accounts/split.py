@@ -44,7 +44,8 @@ from exchange.model.units import PRICE_MAX
 _SPLIT = frozenset({AssetClass.EQUITY.value, AssetClass.CRYPTO.value})
 
 
-def _judge(state: State, command: SplitInstrument) -> Verdict:
+def judge_split(state: State, command: SplitInstrument) -> Verdict:
+    """Whether the instrument can be split now by this ratio."""
     verdict = refuse_listing(state, command.instrument_id)
     if verdict.reason:
         return verdict
@@ -76,9 +77,14 @@ def _ended(state: State, command: SplitInstrument) -> list[Order]:
 
 
 def _split(state: State, out: Emitter, command: SplitInstrument) -> None:
+    cancel_all(state, out, _ended(state, command), CancelReason.CORPORATE_ACTION)
+    split_holdings(state, out, command)
+
+
+def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None:
+    """Convert prices, volume and positions to the new units. Orders are left to the caller."""
     instrument_id = command.instrument_id
     listing = state.listings[instrument_id]
-    cancel_all(state, out, _ended(state, command), CancelReason.CORPORATE_ACTION)
     owners = [owner for owner in sorted(state.positions) if instrument_id in state.positions[owner]]
     former, former_last = listing.instrument.reference_price, listing.last_price
     price = final_price(listing)
@@ -164,4 +170,4 @@ def _towards_zero(numerator: int, denominator: int) -> int:
     return whole if numerator >= 0 else -whole
 
 
-SPLIT_RULES: dict[type, AdminRule] = {SplitInstrument: AdminRule(_judge, _split, _ended)}
+SPLIT_RULES: dict[type, AdminRule] = {SplitInstrument: AdminRule(judge_split, _split, _ended)}

@@ -6,9 +6,11 @@ announced -> processing (waits for the engine) -> ex (cash is owed) -> completed
 from __future__ import annotations
 
 from fractions import Fraction
+from math import ceil
 
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.instrument import Instrument
+from exchange.model.units import PRICE_MAX
 from exchange.services.clearing.accounts.lots import note_conversion, note_fraction
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets import expiry, options
@@ -152,8 +154,9 @@ def _detach_dividend(books: Books, action: Action, instrument: Instrument, reaso
     key, tick, mark = action.instrument, instrument.tick_size, books.market.mark(instrument)
     action.status, action.entitled = "ex", books.holders(instrument)
     action.last_cum_trade = books.head.last_trade
-    books.command("cancel_orders", reason, instrument=key)
-    after = mark - per_unit(action, instrument) / instrument.cash_scale
+    dividend = per_unit(action, instrument) / instrument.cash_scale
+    books.command("lower_bids", reason, instrument=key, dividend=min(ceil(dividend), PRICE_MAX))
+    after = mark - dividend
     if after < tick:
         return
     books.command(

@@ -13,7 +13,7 @@ import msgspec
 from exchange.model import auction_command as ac
 from exchange.model import command as c
 from exchange.model import risk_command as rc
-from exchange.model.corporate_action import SplitInstrument
+from exchange.model.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.dark import DarkRules, SetDarkRules
 from exchange.model.enums import (
     AssetClass,
@@ -83,7 +83,7 @@ class OperatorDesk:
             *[self._bust] * 2,
             *[self._correct] * 2,
             self._emergency,
-            *[self._split] * 3,
+            *[self._split, self._ex_date] * 3,
             self._refdata,
             *[self._mass_cancel] * 2,
             *[self._own_trade] * 4,
@@ -336,6 +336,12 @@ class OperatorDesk:
         ratio = self.chance.choice([(2, 1), (1, 2), (3, 7), (10_001, 1), (0, 1), (1, 1)])
         self.undo.append(c.OpenSession(0, self._id(), "op"))
         return SplitInstrument(self._instrument(), *ratio, *self._tail())
+
+    def _ex_date(self, _: int) -> c.Command:
+        splits = [(2, 1, 0), (101, 100, 0), (1, 2, 0), (2, 1, 1)]
+        terms = self.chance.choice([*splits, *((1, 1, cut) for cut in (0, 1, 7, 10**7, 10**18))])
+        self.undo.append(c.OpenSession(0, self._id(), "op"))
+        return ApplyExDate(self._instrument(), *terms, *self._tail())
 
     def _mass_cancel(self, _: int) -> c.Command:
         filters = (self._member(), 0, self._instrument(), self.chance.choice([0, Side.BUY]))

@@ -15,11 +15,12 @@ from tests.service_rig import eventually, refusal, venue
 async def test_a_dividend_goes_to_cum_buyers_and_is_owed_by_shorts(desk):
     await desk.shares("mm1", "ABC", 1)
     await desk.trade("alice bob 3 ABC 100")
-    await desk.client("mm2").submit_order("ABC", "buy", 1, "99", tif="gtc")
+    await desk.client("mm2").submit_order("ABC", "buy", 1, "99", tif="gtc", cl_ord_id="bid")
     await desk.announce("ABC", "cash dividend", 10, amount="0.125", pay_date="2040-01-13")
     await desk.go(12)
     assert (await desk.admin.get_instrument("ABC")).reference_price == 99_870_000_000
-    assert (await desk.admin.cancel_all("count")).canceled_count == 0
+    assert (await desk.admin.cancel_all("count")).canceled_count == 1
+    assert (await desk.client("mm2").get_order(cl_ord_id="bid")).price == 98_870_000_000
     await desk.trade("mm2 alice 3 ABC 99")
     assert lines(await desk.rows("ListEntitlements"), "qty claim_qty") == ["3 3", "-3 -3", "1 0"]
     await desk.go(13)
@@ -51,6 +52,14 @@ async def test_a_reverse_split_adjusts_obligations_lots_and_options(desk):
     assert await desk.entries("equalisation") == ["mm1 3", "mm2 -3"]
     await desk.go(12)
     assert await desk.obligations() == []
+
+
+async def test_a_stock_dividend_adjusts_open_orders(desk):
+    await desk.client("alice").submit_order("ABC", "buy", 25, "99", tif="gtc", cl_ord_id="bid")
+    await desk.announce("ABC", "stock_dividend", 10, ratio="1:10")
+    await desk.go(10)
+    order = await desk.client("alice").get_order(cl_ord_id="bid")
+    assert (order.leaves_qty, order.price) == (27, 90 * 10**9)
 
 
 async def test_cash_in_lieu_of_a_split_is_rounded(desk):

@@ -78,9 +78,9 @@ inline void split_position(State& s, Emitter& out, const SplitInstrument& c, uin
 inline std::vector<Order*> ended_by(State& s, const SplitInstrument& c) {
   return s.select(0, 0, c.instrument_id, 0);
 }
-inline void effect(State& s, Emitter& out, const SplitInstrument& c) {
+// Converts prices, volume and positions to the new units. Orders are left to the caller.
+inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   Listing& l = *s.listing(c.instrument_id);
-  cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);
   std::vector<uint32_t> owners;
   for (auto& a : s.accounts) {
     Line* line = a->find(l.id());
@@ -115,6 +115,10 @@ inline void effect(State& s, Emitter& out, const SplitInstrument& c) {
   s.trades.finish(l.id());
   for (uint32_t account_id : owners) split_position(s, out, c, account_id, price);
   schedule_sweep(s);
+}
+inline void effect(State& s, Emitter& out, const SplitInstrument& c) {
+  cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);
+  split_holdings(s, out, c);
 }
 
 }  // namespace lockstep
