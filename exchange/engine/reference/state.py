@@ -359,6 +359,11 @@ class State:
         del self.sessions[session_id]
         self.risk.session_buckets.pop(session_id, None)
 
+    def is_moved(self, instrument_id: int) -> bool:
+        """Whether an instrument has left for another shard."""
+        listing = self.listings.get(instrument_id)
+        return listing is not None and listing.instrument.status == InstrumentStatus.MOVED
+
     def position(self, account_id: int, instrument_id: int) -> int:
         """Signed quantity of an account in an instrument."""
         return self.positions.get(account_id, {}).get(instrument_id, 0)

@@ -128,6 +128,7 @@ struct State {
   Listing* listing(uint32_t id) const {
     return id - 1 < listings.size() ? listings[id - 1].get() : nullptr;
   }
+  bool is_moved(uint32_t id) const { return listing(id) && listing(id)->is_moved(); }
   // An instrument that there is.
   Listing& at(uint32_t id) const { return *listings[id - 1]; }
   // The instrument and the account of an order.

@@ -16,7 +16,7 @@ from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, ReplaceOrder
-from exchange.model.enums import CancelReason, InstrumentStatus, OrderFlag, Side, is_number_of
+from exchange.model.enums import CancelReason, OrderFlag, Side, is_number_of
 from exchange.model.event import CancelRejected, EventKind, MassCanceled
 from exchange.model.reject import RejectReason as R
 
@@ -62,8 +62,7 @@ def reject_request(
         if final and final.ord_status:
             order_id, instrument_id, status = final.ref, final.instrument_id, final.ord_status
             reason = R.TOO_LATE if reason == R.UNKNOWN_ORDER else reason
-    listing = state.listings.get(instrument_id)
-    if listing and listing.instrument.status == InstrumentStatus.MOVED:
+    if state.is_moved(instrument_id):
         reason = R.SYMBOL_MOVED
     outcome = (EventKind.CANCEL_REJECTED, reason)
     remember(state, key, origin, outcome, order_id=order_id, orig_cl_ord_id=orig)
@@ -150,6 +149,8 @@ def _refuse_mass_cancel(state: State, command: MassCancel) -> int:
             return R.UNKNOWN_ACCOUNT
     if command.instrument_id and command.instrument_id not in state.listings:
         return R.UNKNOWN_SYMBOL
+    if state.is_moved(command.instrument_id):
+        return R.SYMBOL_MOVED
     if state.knows_id(command.member_id, command.cl_ord_id):
         return R.DUPLICATE_CL_ORD_ID
     return NOT_REFUSED

@@ -59,6 +59,8 @@ def _judge(state: State, command: EngageKillSwitch | ReleaseKillSwitch) -> Verdi
     engaged = (command.scope, command.target_id) in state.kill_switches
     if not engaged and command.target_id not in _targets(state, command.scope):
         return refuse(R.UNKNOWN_TARGET)
+    if command.scope == KillScope.INSTRUMENT and state.is_moved(command.target_id):
+        return refuse(R.SYMBOL_MOVED)
     if engaged and engaging:
         return refuse(R.ALREADY_ENGAGED)
     if not engaged and not engaging:
@@ -96,7 +98,7 @@ def _judge_operator_cancel(state: State, command: OperatorCancel) -> Verdict:
     for name, target_id, known in filters:
         if target_id and target_id not in known:
             return refuse(R.UNKNOWN_TARGET, name)
-    return Verdict()
+    return refuse(R.SYMBOL_MOVED) if state.is_moved(command.instrument_id) else Verdict()
 
 
 def _ended_by_operator(state: State, command: OperatorCancel) -> list[Order]:

@@ -53,6 +53,8 @@ def _judge(state: State, command: Restrict | Unrestrict) -> Verdict:
         return refuse(R.UNKNOWN_TARGET, "account")
     if row.instrument_id and row.instrument_id not in state.listings:
         return refuse(R.UNKNOWN_TARGET, "instrument")
+    if state.is_moved(row.instrument_id):
+        return refuse(R.SYMBOL_MOVED)
     listed = row in state.risk.restrictions
     if isinstance(command, Restrict):
         return refuse(R.ALREADY_RESTRICTED) if listed else Verdict()

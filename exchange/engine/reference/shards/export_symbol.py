@@ -34,8 +34,8 @@ from exchange.model.enums import BreakerScope, CancelReason, InstrumentStatus, K
 from exchange.model.event import EventKind, InstrumentChanged
 from exchange.model.record_store import ANY_VERSION, VALUE_BYTES_MAX, PutRecord
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, AccountType
-from exchange.model.risk_event import PositionAdjusted
+from exchange.model.risk import POSITION_MAX, AccountType, RiskReference
+from exchange.model.risk_event import PositionAdjusted, RestrictionChanged, RiskReferenceChanged
 from exchange.model.shard_transfer import (
     MOVED_IDS_MAX,
     MOVED_ORDERS_MAX,
@@ -154,6 +154,11 @@ def _export(state: State, out: Emitter, command: ExportSymbol) -> None:
             parcel.accounts.append(row)
         if worths and (guard := state.quotes.guards.get(account_id)):
             parcel.protections.append(guard.protection)
+    for restriction in parcel.restrictions:  # one that is lifted over there must not come back
+        state.risk.restrictions.remove(restriction)
+        out.emit(RestrictionChanged(0, restriction, command.operator, command.reason))
+    if state.risk.adv_qty.pop(number, 0):
+        out.emit(RiskReferenceChanged(RiskReference(number, 0)))
     _close(state, out, listing, command)
     data = p.pack(parcel)
     for part, at in enumerate(range(0, len(data), VALUE_BYTES_MAX)):

@@ -152,9 +152,8 @@ def _take_settings(
         risk.fees[number, fees.tier] = fees
         out.emit(risk_event.FeeScheduleChanged(fees))
     for row in (replace(row, instrument_id=number) for row in parcel.restrictions):
-        if row not in risk.restrictions:
-            risk.restrictions.add(row)
-            out.emit(risk_event.RestrictionChanged(1, row, command.operator, command.reason))
+        risk.restrictions.add(row)
+        out.emit(risk_event.RestrictionChanged(1, row, command.operator, command.reason))
     for protection in parcel.protections:
         if protection.account_id not in state.quotes.guards:
             state.quotes.guards[protection.account_id] = QuoteGuard(protection)

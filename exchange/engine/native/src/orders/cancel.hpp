@@ -35,7 +35,7 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
     about(last->full_ref(s.retired.id_base), *last);
     if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
   }
-  if (Listing* l = s.listing(e.instrument_id); l && l->is_moved()) e.reason = R::SYMBOL_MOVED_;
+  if (s.is_moved(e.instrument_id)) e.reason = R::SYMBOL_MOVED_;
   remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id,
            nullptr);
   out.emit(e);
@@ -68,6 +68,7 @@ inline Reason refuse_mass_cancel(State& s, const MassCancel& c, const Origin& or
     if (!a || a->row.member_id != c.member_id) return R::UNKNOWN_ACCOUNT_;
   }
   if (c.instrument_id && !s.listing(c.instrument_id)) return R::UNKNOWN_SYMBOL_;
+  if (s.is_moved(c.instrument_id)) return R::SYMBOL_MOVED_;
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return 0;
 }

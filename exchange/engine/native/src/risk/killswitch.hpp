@@ -17,6 +17,7 @@ Verdict judge_switch(State& s, const Command& c, bool engaging) {
                : c.scope == KillScope::INSTRUMENT_ ? s.listing(c.target_id) != nullptr
                                                    : c.target_id == 0;
   if (!engaged && !known) return refuse(R::UNKNOWN_TARGET_);
+  if (c.scope == KillScope::INSTRUMENT_ && s.is_moved(c.target_id)) return refuse(R::SYMBOL_MOVED_);
   if (engaged && engaging) return refuse(R::ALREADY_ENGAGED_);
   if (!engaged && !engaging) return refuse(R::NOT_ENGAGED_);
   return permit(c.target_id);
@@ -69,7 +70,7 @@ inline Verdict judge(State& s, const OperatorCancel& c) {
   if (c.account_id && !s.account(c.account_id)) return refuse(R::UNKNOWN_TARGET_, "account");
   if (c.instrument_id && !s.listing(c.instrument_id))
     return refuse(R::UNKNOWN_TARGET_, "instrument");
-  return permit();
+  return s.is_moved(c.instrument_id) ? refuse(R::SYMBOL_MOVED_) : permit();
 }
 inline std::vector<Order*> ended_by(State& s, const OperatorCancel& c) {
   return s.select(c.member_id, c.account_id, c.instrument_id, c.side);

@@ -26,6 +26,7 @@ Verdict judge_restriction(State& s, const Command& c, bool restricting) {
   if (r.account_id && !s.account(r.account_id)) return refuse(R::UNKNOWN_TARGET_, "account");
   if (r.instrument_id && !s.listing(r.instrument_id))
     return refuse(R::UNKNOWN_TARGET_, "instrument");
+  if (s.is_moved(r.instrument_id)) return refuse(R::SYMBOL_MOVED_);
   bool listed = s.restrictions.contains({r.member_id, r.account_id, r.instrument_id});
   if (restricting) return listed ? refuse(R::ALREADY_RESTRICTED_) : permit();
   return listed ? permit() : refuse(R::NOT_RESTRICTED_);

@@ -215,6 +215,11 @@ inline Int256 backing(State& s, uint32_t account_id, const Worth& before, const 
     auto guard = s.quotes.guards.find(id);
     if (!before[id].empty() && guard != s.quotes.guards.end()) p.protections.push_back(guard->second.protection);
   }
+  for (const Restriction& row : p.restrictions) {  // one that is lifted over there must not come back
+    s.restrictions.erase({row.member_id, row.account_id, l.id()});
+    out.emit(RestrictionChanged{0, row, c.operator_, c.reason});
+  }
+  if (s.adv_qty.erase(l.id())) out.emit(RiskReferenceChanged{{l.id(), 0}});
   close_moved(s, out, l, c);
   Out bytes;
   p.pack(bytes);

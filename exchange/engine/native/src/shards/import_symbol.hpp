@@ -89,9 +89,10 @@ class Import {
     }
     if (head.adv_qty) out.emit(RiskReferenceChanged{{l.id(), s.adv_qty[l.id()] = head.adv_qty}});
     for (const FeeSchedule& row : p.fees) out.emit(FeeScheduleChanged{s.fees[{l.id(), row.tier}] = own(row)});
-    for (const Restriction& row : p.restrictions)
-      if (s.restrictions.insert({row.member_id, row.account_id, l.id()}).second)
-        out.emit(RestrictionChanged{1, own(row), c.operator_, c.reason});
+    for (const Restriction& row : p.restrictions) {
+      s.restrictions.insert({row.member_id, row.account_id, l.id()});
+      out.emit(RestrictionChanged{1, own(row), c.operator_, c.reason});
+    }
     for (const QuoteProtection& row : p.protections)
       if (s.quotes.guards.try_emplace(row.account_id, QuoteGuard{row}).second)
         out.emit(QuoteProtectionChanged{0, row});

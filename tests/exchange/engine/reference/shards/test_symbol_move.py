@@ -21,6 +21,7 @@ from exchange.model.risk_command import (
     BustTrade,
     Restrict,
     SetAccountLimits,
+    Unrestrict,
 )
 from exchange.model.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, SetShardNumber
 from exchange.model.units import CASH_SCALE
@@ -145,7 +146,23 @@ def test_what_cannot_move_is_named_and_nothing_changes(shards):
         "canceled free 10 MOVED",
     ]
     assert export(source) == ["admin_rejected SYMBOL_MOVED ABC"]
-    assert source.told(c.OpenSession(1, "o", "op")) == ["admin_rejected SYMBOL_MOVED ABC"]
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        c.OpenSession(1, "x", "op"),
+        c.MassCancel(1, 0, 1, 0, "x"),
+        c.OperatorCancel(0, 0, 1, 0, "x", "op", "why"),
+        c.EngageKillSwitch(KillScope.INSTRUMENT, 1, "x", "op", "why"),
+        Restrict(Restriction(1, 0, 1), "x", "op", "why"),
+    ],
+)
+def test_a_command_for_a_symbol_in_transit_is_refused_and_not_lost(shards, command):
+    source, _ = shards
+    export(source)
+    (answer,) = source.told(command)
+    assert "SYMBOL_MOVED" in answer
 
 
 def test_a_restriction_goes_with_the_symbol(shards):
@@ -153,6 +170,9 @@ def test_a_restriction_goes_with_the_symbol(shards):
     source.send(Restrict(Restriction(1, 0, 1), "x", "op", "why"))
     move(source, target)
     assert target.told(buy(1, "a", 10, 990, instrument_id=2)) == ["rejected a RESTRICTED"]
+    target.send(Unrestrict(Restriction(1, 0, 2), "y", "op", "why"))
+    move(target, source, 2)
+    assert source.told(buy(1, "b", 10, 990)) == ["accepted b 10 @ 990"]
 
 
 def test_a_spot_pair_takes_the_coins_that_nothing_else_trades():
