@@ -72,6 +72,18 @@ def test_outside_servers_reach_the_configurations(tmp_path):
     assert settings("backoffice").history.store == "s3://bucket/x/history"
 
 
+def test_ouch_gets_a_listener_and_a_way_in():
+    text = render("--set", "ouch=true")
+    config = tomllib.loads(objects(text, "ConfigMap")["lockstep-n1"]["data"]["config.toml"])
+    service, policy = (
+        objects(text, x)["lockstep-n1"]["spec"] for x in ("Service", "NetworkPolicy")
+    )
+
+    assert config["ouch"] == {"listen": "0.0.0.0:7201"}
+    assert {"name": "ouch", "port": 7201} in service["ports"]
+    assert {"port": 7201} in policy["ingress"][0]["ports"]
+
+
 def test_a_real_api_server_accepts_the_chart(tmp_path):
     text, key = render("--set", OUTSIDE + ",envSecret=env,storageClass=fast"), "accounts.key"
     (tmp_path / "good.yaml").write_text(text)

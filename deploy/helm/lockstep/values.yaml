@@ -11,6 +11,8 @@ nodes:
   n2: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
   arbiter: {kind: arbiter, storage: 1Gi, cpu: 200m, memory: 512Mi}
   dr: {kind: dr, storage: 100Gi, cpu: 2, memory: 4Gi}
+# Whether the nodes serve OUCH, on port 7201.
+ouch: false
 
 # Groups of services, one process each. With `storage` a group is a StatefulSet; without, it is an
 # autoscaled Deployment. Their keys are in the Secret RELEASE-services.

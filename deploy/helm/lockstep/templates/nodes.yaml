@@ -18,7 +18,12 @@
   {{- with $.Values.s3.url }}
     {{- $_ := set $config "retention" (dict "archive_url" (print . "/archive") "archive_endpoint" $.Values.s3.endpoint) }}
   {{- end }}
-  {{- include "lockstep.process" (dict "root" $ "name" $name "spec" $node "secret" $name "ports" (dict "grpc" 7001)
+  {{- $ports := dict "grpc" 7001 }}
+  {{- if and $.Values.ouch (ne $node.kind "arbiter") }}
+    {{- $_ := set $config "ouch" (dict "listen" "0.0.0.0:7201") }}
+    {{- $_ = set $ports "ouch" 7201 }}
+  {{- end }}
+  {{- include "lockstep.process" (dict "root" $ "name" $name "spec" $node "secret" $name "ports" $ports
     "command" (list "exchange" "serve") "config" (mergeOverwrite $config (deepCopy $.Values.nodeConfig))) }}
 {{- end }}
 ---
