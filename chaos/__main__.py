@@ -66,6 +66,7 @@ DAY_ROUNDS_MIN = 3
 def main(arguments: list[str] | None = None) -> int:
     """Run what was asked for; the exit status. Ended by SIGTERM it cleans up as after Ctrl-C."""
     options = _parse(arguments)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job inherits SIG_IGN
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     if options.kind == "single":
         return _single(options.kills, options.seed, options.output)

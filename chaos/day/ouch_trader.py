@@ -25,6 +25,7 @@ class OuchTrader(Trader):
 
     def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
         super().__init__(venue, key, member)
+        self.prefix = f"ouch:{key.ouch_username.lower()}:"
         self._orders: dict[str, Order] = {}
         self._answered: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
         self._unanswered: dict[Shard, dict[str, bytes]] = {shard: {} for shard in venue.shards}
@@ -38,7 +39,7 @@ class OuchTrader(Trader):
 
     async def submit(self, order: Order) -> None:
         """As `Trader`."""
-        token, shard = order.cl_ord_id, self._venue.shard_of(order.symbol)
+        token, shard = order.cl_ord_id, self._venue.symbols[order.symbol]
         message = ENTER.pack(
             _padded(token, 14),
             b"B" if order.side == BUY else b"S",
@@ -57,7 +58,7 @@ class OuchTrader(Trader):
     async def cancel(self, order: Order) -> None:
         """As `Trader`."""
         message = CANCEL.pack(_padded(order.cl_ord_id, 14), 0)
-        self._send(self._venue.shard_of(order.symbol), b"X" + message[1:])
+        self._send(self._venue.symbols[order.symbol], b"X" + message[1:])
 
     def _send(self, shard: Shard, request: bytes) -> None:
         if (writer := self._writers.get(shard)) and not writer.is_closing():
@@ -90,7 +91,7 @@ class OuchTrader(Trader):
         _, _, kind, _, padded, *rest = REPORTS[message[:1]].unpack(soup.packet(b"S", message))
         order = self._orders[padded.decode().rstrip()]
         if kind == b"A":
-            self.accepted.add(f"ouch:{self._key.ouch_username.lower()}:{order.cl_ord_id}")
+            self.accepted.add(order.cl_ord_id)
         elif kind in KINDS:
             qty, price, _, match, *_ = rest
             terms = Decimal(qty), Decimal(price) / PRICE_UNITS

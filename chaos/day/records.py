@@ -20,7 +20,8 @@ from exchange.client import AsyncClient, decimal_price
 from exchange.client.clearing_calls import Clearing
 from exchange.feeds.directory import Directory
 from exchange.model.batch import EventBatch
-from exchange.model.event import Accepted, Trade
+from exchange.model.enums import CancelReason
+from exchange.model.event import Accepted, Restated, Trade
 from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.services.audit.heads import KeyList
 from exchange.services.audit.proofs import verify_trail
@@ -55,6 +56,9 @@ class LogTrades:
             if isinstance(event, Accepted):
                 order = event.order
                 self.accepted[member_name(directory, order.member_id), order.cl_ord_id] += 1
+            elif isinstance(event, Restated) and event.reason == CancelReason.MOVED:
+                order = event.order  # its Accepted was the arrival from another shard
+                self.accepted[member_name(directory, order.member_id), order.cl_ord_id] -= 1
             elif isinstance(event, Trade | TradeBusted | TradeCorrected):
                 kind, symbol = EVENT_KINDS[type(event)], directory.symbol(event.instrument_id)
                 terms = event.trade_id, Decimal(event.qty), decimal_price(event.price)

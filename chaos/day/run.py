@@ -8,16 +8,18 @@ from __future__ import annotations
 import asyncio
 import random
 import time
-from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from decimal import Decimal
 from pathlib import Path
 
+from exchange.model.shard_moves import DONE
+
 from chaos.checks.checker import Checker, Violation
 from chaos.checks.journal_reader import entries_of
 from chaos.day import records
-from chaos.day.comparison import BUY, SELL, TRADE, Row, Source, differences, standing
+from chaos.day.comparison import BUY, SELL, Row, Source, differences, standing
 from chaos.day.faults import SERVICE_FAULTS, Round, draw
 from chaos.day.fix_clients import DROP_COPY, FixClient, FixTrader
 from chaos.day.ouch_trader import OuchTrader
@@ -26,7 +28,13 @@ from chaos.day.venue import PATIENCE_S, Shard, Venue
 from chaos.faults.fault import Bent, Broken
 from chaos.rig.process import NodeDied
 from chaos.runs.report import DaySummary
-from exchange.client import ClientError, OutcomeUnknownError, UnavailableError, instrument
+from exchange.client import (
+    ClientError,
+    OutcomeUnknownError,
+    RefusedError,
+    UnavailableError,
+    instrument,
+)
 from exchange.client.clearing_calls import Clearing
 from exchange.errors import ExchangeError
 from exchange.model.enums import Phase
@@ -38,6 +46,11 @@ CASH, SHARES = Decimal(10_000_000), 100_000
 """Of each member: cash on each shard, shares of each symbol."""
 
 ORDERS_PER_STEP = 3
+MOVE_EVERY = 3
+TRANSFER = Decimal(1000)
+INTERRUPT_S = 0.2
+"""A node fault strikes at most this long after a transfer or move has begun."""
+
 LOOK_S = 0.25
 INVARIANT = "I15"
 Obstacles = Callable[[], Awaitable[Sequence[str]]]
@@ -61,6 +74,7 @@ class Day:
         self._traders: dict[str, Trader] = {}
         self._copies: dict[str, FixClient] = {}
         self._tapes: list[records.ItchTape] = []
+        self._moved: set[str] = set()
         self._venue: Venue
 
     async def run(self, rounds: int) -> DaySummary:
@@ -85,6 +99,7 @@ class Day:
     async def _set_up(self) -> None:
         venue, operator = self._venue, self._venue.operator
         await venue.start()
+        await _until("the services start", venue.missing_services)
         for member, kind in TRADERS.items():
             await operator.create_member(member)
             key = await operator.create_api_key(member=member, scopes=("trade",))
@@ -92,7 +107,7 @@ class Day:
             self._copies[member] = FixClient(venue.fix, key, f"COPY-{member}", (DROP_COPY, "Y"))
         for shard in venue.shards:
             self._tapes.append(records.ItchTape(shard.itch))
-            for symbol in shard.symbols:
+            for symbol in shard.first_symbols:
                 row = instrument(
                     symbol,
                     "equity",
@@ -102,7 +117,7 @@ class Day:
                     mic="XLCK",
                     reference_price=MID,
                 )
-                await operator.create_instrument(row)
+                await operator.create_instrument(row, shard=shard.name if venue.shards[1:] else "")
         for member in TRADERS:
             for shard in venue.shards:
                 await shard.operator.adjust_cash(member, member, "USD", CASH, reason="deposit")
@@ -110,7 +125,6 @@ class Day:
                 await operator.adjust_position(
                     member, member, symbol, SHARES, price=MID, reason="deposit"
                 )
-        await _until("the services start", venue.missing_services)
 
     async def _trade(self, rounds: Sequence[Round]) -> None:
         async with _step("the drop copies log on"):
@@ -126,8 +140,8 @@ class Day:
             ]
             await self._auction(Phase.OPENING_AUCTION, rounds[0])
             await self._set_phase(Phase.CONTINUOUS)
-            for one in rounds[1:-1]:
-                await self._round(one)
+            for number, one in enumerate(rounds[1:-1]):
+                await self._round(one, with_move=number % MOVE_EVERY == 0)
             await self._auction(Phase.CLOSING_AUCTION, rounds[-1])
             await self._set_phase(Phase.POST_CLOSE)
             closing.set()
@@ -152,54 +166,100 @@ class Day:
                         Order(f"{symbol}-call{phase.value}", symbol, side, 50, price)
                     )
 
-    async def _round(self, faults: Round) -> None:
+    async def _round(self, faults: Round, *, with_move: bool = False) -> None:
         venue = self._venue
         shard, fault = venue.shards[faults.shard], faults.node_fault
-        view = await shard.cluster.wait_whole(PATIENCE_S)
-        self._tell(f"{fault.name} and {faults.service_fault} on {shard.name}; {view.primary} led")
-        bent = Bent(shard.cluster, view, self._chance, self._traders["grpc"].answers.total, int)
+        direct = {"ouch": self._traders["ouch"].answers}  # goes on while services fall behind
+        self._tell(f"{fault.name} and {faults.service_fault} on {shard.name}")
+        await shard.cluster.wait_whole(PATIENCE_S)
         SERVICE_FAULTS[faults.service_fault](venue, shard)
-        await self._progress("ouch")  # it needs no service, so they all fall behind
-        await fault.inject(bent)
-        if fault.switches:
-            await shard.cluster.wait_primary(PATIENCE_S, above=view.epoch)
-            await self._progress("ouch")
-        await fault.undo(bent)
-        bent.network.heal()
-        venue.start_services()
+        await self._progress(direct)
+        view = await shard.cluster.wait_whole(PATIENCE_S)
+        bent = Bent(shard.cluster, view, self._chance, self._traders["grpc"].answers.total, int)
+        async with asyncio.TaskGroup() as group:
+            if others := [one for one in venue.shards if one is not shard]:
+                ends = self._chance.sample([shard, self._chance.choice(others)], 2)
+                group.create_task(self._transfer(self._chance.choice(list(TRADERS)), *ends))
+                if with_move:
+                    group.create_task(self._move(*ends))
+                await asyncio.sleep(self._chance.uniform(0, INTERRUPT_S))
+            await fault.inject(bent)
+            if fault.switches:
+                await shard.cluster.wait_primary(PATIENCE_S, above=view.epoch)
+                await self._progress(direct)
+            await fault.undo(bent)
+            bent.network.heal()
+            venue.start_services()
         self.summary.faults.update((fault.name, faults.service_fault))
         await shard.cluster.wait_whole(PATIENCE_S)
         await _until("the services recover", venue.missing_services)
-        await self._progress(*TRADERS)
+        await self._progress({name: one.acceptances for name, one in self._traders.items()})
 
-    async def _progress(self, *members: str) -> None:
-        """Wait until these members have had further orders answered in every symbol."""
-        wanted = {
-            (member, symbol): self._traders[member].answers[symbol] + ORDERS_PER_STEP
-            for member in members
-            for symbol in self._venue.symbols
-        }
+    async def _transfer(self, member: str, source: Shard, target: Shard) -> None:
+        if not await self._venue.operator.transfer_to_shard(
+            "USD",
+            TRANSFER,
+            from_shard=source.name,
+            to_shard=target.name,
+            member=member,
+            reason="drill",
+        ):
+            raise Broken(f"{member}'s funds did not arrive on {target.name}")
+        self.summary.transfers += 1
+
+    async def _move(self, source: Shard, target: Shard) -> None:
+        """Move a symbol. A fault may roll the move back; then it is requested again."""
+        venue = self._venue
+        if source not in venue.symbols.values():
+            source, target = target, source
+        symbol = max((name for name, at in venue.symbols.items() if at is source), default="")
+
+        async def move() -> list[str]:
+            try:
+                await venue.operator.refresh_shards()
+                if await venue.operator.shard_of(symbol) != target.name:
+                    await venue.operator.move_symbol(
+                        symbol, target.name, cancel_session_orders=True, reason="drill"
+                    )
+            except RefusedError as error:
+                return [error.message]
+            return [x.state for x in await venue.operator.moves(symbol) if x.state != DONE]
+
+        if symbol:
+            await _until(f"{symbol} moves", move)
+            venue.symbols[symbol] = target
+            self._moved.add(symbol)
+            self.summary.moves += 1
+            self._tell(f"{symbol} has moved to {target.name}")
+
+    async def _progress(self, counts: Mapping[str, Counter[str]]) -> None:
+        """Wait until the count of each of these members has grown in every symbol."""
+        before = {member: count.copy() for member, count in counts.items()}
 
         async def waiting() -> list[str]:
             return [
                 f"{member} in {symbol}"
-                for (member, symbol), count in wanted.items()
-                if self._traders[member].answers[symbol] < count
+                for member, count in counts.items()
+                for symbol in self._venue.symbols
+                if count[symbol] < before[member][symbol] + ORDERS_PER_STEP
             ]
 
-        await _until("orders are answered", waiting)
+        await _until("trading goes on", waiting)
 
     async def _amend_trades(self) -> None:
-        """For each member, bust one trade and correct another."""
-        taken: set[int] = set()
+        """For each member, bust one trade and correct another. A move makes trades final."""
+        operator, taken = self._venue.operator, set[int]()
         for trader in self._traders.values():
             for amend in "bust", "correct":
-                free = [x for x in trader.fills if x.kind == TRADE and x.trade_id not in taken]
+                free = [
+                    row
+                    for row in trader.fills
+                    if row.trade_id not in taken and row.symbol not in self._moved
+                ]
                 if not free:
                     continue
                 row = self._chance.choice(free)
                 taken.add(row.trade_id)
-                operator = self._venue.shard_of(row.symbol).operator
                 if amend == "bust":
                     await operator.bust_trade(row.trade_id, "drill")
                 else:
@@ -283,7 +343,9 @@ class Day:
         ]
 
     def _unacknowledged(self, accepted: Counter[tuple[str, str]]) -> list[str]:
-        known = Counter((x.member, name) for x in self._traders.values() for name in x.accepted)
+        known = Counter(
+            (x.member, x.prefix + name) for x in self._traders.values() for name in x.accepted
+        )
         return [
             f"order {key} is in the log {accepted[key]} times, and was acknowledged {known[key]}"
             for key in (accepted - known) + (known - accepted)
@@ -301,7 +363,9 @@ class Day:
             due[row.member, "USD"] -= bought * row.price
         clearing = Clearing(self._venue.operator)
         rows = await clearing.rows("ListSettledBalances")
-        settled = {(row.member, row.asset): Decimal(row.settled) for row in rows}
+        settled: defaultdict[tuple[str, str], Decimal] = defaultdict(Decimal)
+        for one in rows:
+            settled[one.member, one.asset] += Decimal(one.settled)
         return [
             f"clearing settled {settled.get(key)} for {key}; the log gives {due.get(key)}"
             for key in sorted(due.keys() | settled.keys())

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 import aiohttp
 
 from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row, Source
-from chaos.day.venue import Shard, Venue
+from chaos.day.venue import Venue
 from chaos.faults.fault import Broken
 from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
 from exchange.client import decimal_price
@@ -50,8 +50,9 @@ class Trader(ABC):
 
     Attributes:
         fills: as reported, with busts and corrections.
-        accepted: client order ids, as the log has them, of the orders that were acknowledged.
-        answers: how many orders were answered, by symbol.
+        accepted: client order ids of the orders that were acknowledged.
+        prefix: what the gateway puts before such an id.
+        answers, acceptances: how many orders were answered and accepted, by symbol.
     """
 
     def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
@@ -59,6 +60,8 @@ class Trader(ABC):
         self.fills: list[Row] = []
         self.accepted: set[str] = set()
         self.answers: Counter[str] = Counter()
+        self.acceptances: Counter[str] = Counter()
+        self.prefix = ""
         self._venue, self._key = venue, key
 
     @abstractmethod
@@ -92,6 +95,7 @@ class Trader(ABC):
             )
             await self.submit(order)
             self.answers[symbol] += 1
+            self.acceptances[symbol] += order.cl_ord_id in self.accepted
             if orders and chance.random() < CANCEL_SHARE:
                 await self.cancel(orders[-1])
             orders.append(order)
@@ -99,22 +103,17 @@ class Trader(ABC):
 
 
 class GrpcTrader(Trader):
-    """Single commands, and the execution stream of each shard."""
+    """Single commands, and the execution stream, on a client that routes."""
 
     KINDS = {ExecType.TRADE: TRADE, ExecType.TRADE_CANCEL: BUST, ExecType.TRADE_CORRECT: CORRECTION}  # noqa: RUF012
 
     def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
         super().__init__(venue, key, member)
-        self._client = venue.home.member(member)
+        self._client = venue.home.client(member=member, routed=True)
 
     async def listen(self) -> None:
         """As `Trader`."""
-        async with self._client, asyncio.TaskGroup() as group:
-            for shard in self._venue.shards:
-                group.create_task(self._follow(shard))
-
-    async def _follow(self, shard: Shard) -> None:
-        async with shard.member(self.member) as client, client.executions(1) as reports:
+        async with self._client, self._client.executions(1) as reports:
             async for one in reports:
                 if isinstance(one, ExecutionReport) and one.trade_id:
                     kind, side = self.KINDS[ExecType(one.exec_type)], Side(one.side).name.lower()
@@ -149,11 +148,10 @@ class RestTrader(Trader):
 
     async def listen(self) -> None:
         """As `Trader`."""
-        async with self._http, asyncio.TaskGroup() as group:
-            for shard in self._venue.shards:
-                group.create_task(self._follow(shard))
+        async with self._http:
+            await self._follow()
 
-    async def _follow(self, shard: Shard) -> None:
+    async def _follow(self) -> None:
         request: dict[str, Any] = {"op": "subscribe", "channel": "executions", "fromSeq": "1"}
         while True:
             with suppress(aiohttp.ClientError, OSError):  # the gateway is down; resume later

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import shutil
 import sys
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+from chaos.rig.access import OPERATOR
 from chaos.rig.cluster import Cluster
 from chaos.rig.network import CLIENTS, RelayNetwork
 from chaos.rig.process import NodeProcess, Settings, to_toml
 from chaos.rig.site import loopback
-from cli.local.cluster_files import LocalNode, Tables
+from cli.local.cluster_files import PKI_DIR, LocalNode, Tables
 from cli.local.ports import LOOPBACK, free_ports
 from exchange.client import AsyncClient
+from exchange.gateway.access.sealed_secrets import create_key_file
+from exchange.node.backup.service_files import SECRETS_KEY
 from exchange.services.itch.receiver import Line
 from exchange.services.itch.service import Config as ItchConfig
 
@@ -37,12 +41,13 @@ class ServiceProcess(NodeProcess):
 class Shard:
     """A cluster whose DR node is far away, with the services that follow its log alone.
 
-    Services reach the nodes through the relay, so they can be partitioned. Traders do not.
+    Services reach the nodes through the relay, so they can be partitioned. So does any client
+    that follows a redirect or the shard directory.
     """
 
     def __init__(self, directory: Path, number: int, cleanup: AsyncExitStack) -> None:
         self.name = f"s{number}"
-        self.symbols = (f"A{number}", f"B{number}")
+        self.first_symbols = (f"A{number}", f"B{number}")
         site = loopback(directory / self.name, relayed=True)
         cleanup.callback(site.leave)
         if not isinstance(site.network, RelayNetwork):
@@ -68,12 +73,20 @@ class Shard:
             ("itch", "history", "audit"),
             {"endpoints": self.service_endpoints, "itch": itch},
         )
-        self.operator = self.cluster.operator(PATIENCE_S)
+        self.operator = self.client(operator=OPERATOR)
         cleanup.push_async_callback(self.operator.close)
 
-    def member(self, name: str) -> AsyncClient:
-        """A member's client for this shard."""
-        return self.cluster.access.member(self.cluster.endpoints, name, PATIENCE_S)
+    def client(
+        self, *, member: str | None = None, operator: str | None = None, routed: bool = False
+    ) -> AsyncClient:
+        """A client of this shard alone, or one that routes to all."""
+        return AsyncClient(
+            self.cluster.endpoints,
+            member=member,
+            operator=operator,
+            timeout=PATIENCE_S,
+            routed=routed,
+        )
 
     def isolate_services(self) -> None:
         """Let nothing pass between the services and this shard, until its network is healed."""
@@ -81,17 +94,23 @@ class Shard:
 
 
 class Venue:
-    """Everything that runs. `cleanup` kills it."""
+    """Everything that runs. `cleanup` kills it.
+
+    Attributes:
+        symbols: the shard on which each trades now.
+    """
 
     def __init__(self, directory: Path, shards: int, cleanup: AsyncExitStack) -> None:
         self.shards = [Shard(directory, number + 1, cleanup) for number in range(shards)]
         self.home = self.shards[0]
-        self.operator = self.home.operator
+        self.symbols = {symbol: shard for shard in self.shards for symbol in shard.first_symbols}
+        self.operator = self.home.client(operator=OPERATOR, routed=True)
+        cleanup.push_async_callback(self.operator.close)
         self.fix, self.web = (f"{LOOPBACK}:{port}" for port in free_ports(2))
         home = {"endpoints": self.home.service_endpoints}
         self.gateways = ServiceProcess(
             directory / "gateways",
-            ("fix", "web"),
+            ("fix", "web", "mirror", "shards") if shards > 1 else ("fix", "web"),
             {**home, "fix": {"listen": self.fix}, "web": {"listen": self.web}},
         )
         self.clearing = ServiceProcess(directory / "clearing", ("clearing",), home)
@@ -99,21 +118,20 @@ class Venue:
         for process in self.services:
             cleanup.callback(process.kill)
 
-    @property
-    def symbols(self) -> list[str]:
-        """Of all shards."""
-        return [symbol for shard in self.shards for symbol in shard.symbols]
-
-    def shard_of(self, symbol: str) -> Shard:
-        """Where a symbol trades."""
-        return next(shard for shard in self.shards if symbol in shard.symbols)
-
     async def start(self) -> None:
-        """Start the nodes, wait until every shard is whole, and start the services."""
+        """Start the nodes, join the shards once they are whole, and start the services."""
+        key = self.home.cluster.directory / PKI_DIR / SECRETS_KEY
+        create_key_file(key)
+        for shard in self.shards[1:]:
+            shutil.copy(key, shard.cluster.directory / PKI_DIR)
         for shard in self.shards:
             shard.cluster.start()
         for shard in self.shards:
             await shard.cluster.wait_whole(PATIENCE_S)
+        for shard in self.shards[1:]:
+            await self.operator.add_shard(
+                shard.name, shard.service_endpoints, home_endpoints=self.home.service_endpoints
+            )
         self.start_services()
 
     def start_services(self) -> None:

@@ -31,6 +31,7 @@ class DaySummary:
     Attributes:
         orders: accepted.
         trades: that stand after busts.
+        transfers, moves: of funds and of symbols between shards.
         rows: how many each source holds: one per trade, or one per side that it may see.
     """
 
@@ -39,6 +40,8 @@ class DaySummary:
     faults: Counter[str] = field(default_factory=Counter)
     orders: int = 0
     trades: int = 0
+    transfers: int = 0
+    moves: int = 0
     rows: dict[str, int] = field(default_factory=dict)
     violations: list[Violation] = field(default_factory=list)
     seconds: float = 0.0
@@ -162,6 +165,7 @@ def day_table(summary: DaySummary) -> str:
     faults = ", ".join(f"{count} {name}" for name, count in sorted(summary.faults.items()))
     rows = [
         ("faults", f"{summary.faults.total()} ({faults})"),
+        ("between shards", f"{summary.transfers} transfers, {summary.moves} symbol moves"),
         ("orders", f"{summary.orders}"),
         ("trades in the log", f"{summary.trades}"),
         *((f"  {name}", f"{count} rows") for name, count in summary.rows.items()),

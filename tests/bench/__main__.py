@@ -40,6 +40,7 @@ from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
 from tests.bench.replicated_bench import bench_replicated
 from tests.bench.shard_bench import bench_shards
+from tests.bench.sizing_bench import bench_sizing
 from tests.bench.snapshot_bench import bench_snapshot
 from tests.bench.stranger_bench import bench_strangers
 from tests.bench.venue_bench import bench_venue
@@ -74,6 +75,7 @@ SECTIONS: dict[str, Bench] = {
     "import": lambda report, where, quick: bench_import(report, where, quick=quick),
     "clearing": lambda report, where, quick: bench_clearing(report, where, quick=quick),
     "access": lambda report, where, quick: bench_access(report, where, quick=quick),
+    "sizing": lambda report, where, quick: bench_sizing(report, where, quick=quick),
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }
 

@@ -72,6 +72,9 @@ class Subscriber(asyncio.Protocol):
     def data_received(self, data):
         if data.startswith(b"HTTP/1.1 101"):
             self.transport.write(bytes((0x81, 0x80 | len(SUBSCRIBE), 0, 0, 0, 0)) + SUBSCRIBE)
+        if b'"error"' in data or data.startswith(b"HTTP/1.1 4"):
+            counts["failures"] += 1
+        counts["bytes"] += len(data)
         counts["snapshots"] += data.count(b'"snapshot"')
         counts["updates"] += data.count(b'"update"')
 
