@@ -184,8 +184,7 @@ class Day:
                     group.create_task(self._move(*ends))
                 await asyncio.sleep(self._chance.uniform(0, INTERRUPT_S))
             await fault.inject(bent)
-            if fault.switches:
-                await shard.cluster.wait_primary(PATIENCE_S, above=view.epoch)
+            if fault.switches and await _fails_over(bent):
                 await self._progress(direct)
             await fault.undo(bent)
             bent.network.heal()
@@ -374,6 +373,18 @@ class Day:
             f"clearing differs from the engine: {x}"
             for x in (await clearing.call("VerifyClearing")).breaks
         ]
+
+
+async def _fails_over(bent: Bent) -> bool:
+    """Wait for the new primary. There is none if a slow standby had just fallen out of sync."""
+    async with _step("another node leads"):
+        while True:
+            view = await bent.cluster.look()
+            if view.primary and view.epoch > bent.view.epoch:
+                return True
+            if view.in_sync and bent.standby not in view.in_sync:
+                return False
+            await asyncio.sleep(LOOK_S)
 
 
 async def _obstacles(look: Obstacles) -> list[str]:

@@ -7,7 +7,6 @@ Each service has a process of its own. No figure is a wall-clock time.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections import Counter
 from contextlib import ExitStack
 
@@ -33,7 +32,6 @@ from tests.bench.venue_bench import INSTRUMENTS, set_up_venue
 
 SERVICES = ("marketdata", "itch", "history", "audit", "surveillance", "clearing")
 PATIENCE_S = 600
-IDLE_S = 5
 
 
 def usage(process):
@@ -56,9 +54,9 @@ async def until(condition):
 
 
 class Rig:
-    def __init__(self, report, cluster, directory, idle_s):
+    def __init__(self, report, cluster, directory):
         self.report, self.cluster, self.directory = report, cluster, directory
-        self.seed, self.sent, self.idle_s = 0, 0, idle_s
+        self.seed = self.sent = 0
 
     async def start(self):
         self.cluster.start()
@@ -80,8 +78,7 @@ class Rig:
         process.start()
         return process
 
-    async def caught_up(self, services, least_s=0):
-        earliest = time.monotonic() + least_s
+    async def caught_up(self, services):
         async with self.cluster.operator(PATIENCE_S) as operator:
             last = (await operator.status()).last_seq
 
@@ -93,27 +90,22 @@ class Rig:
                     for one in await operator.services()
                     if one.state == "running" and (not one.HasField("seq") or one.seq >= last)
                 }
-                return len(applied) == 1 and ready >= set(services) and time.monotonic() > earliest
+                return len(applied) == 1 and ready >= set(services)
 
             await until(done)
         await asyncio.sleep(SETTLE_PERIOD_S)  # the event index is written later
 
     async def cost(self, load, processes, services=()):
-        """What each process uses per order beyond idling, and the bytes per order on each link."""
+        """What each process uses per order, and the bytes per order on each link."""
         self.seed += len(MEMBERS)
         load = load._replace(seed=self.seed, instruments=INSTRUMENTS)
         await self.caught_up(services)
-        idle, began = {name: usage(one) for name, one in processes.items()}, time.monotonic()
-        await self.caught_up(services, self.idle_s)
         before = {name: usage(one) for name, one in processes.items()}
-        carried, loaded = self.cluster.network.carried(), time.monotonic()
+        carried = self.cluster.network.carried()
         (run,) = await asyncio.to_thread(run_load, self.front, load)
         await self.caught_up(services)
         spent = {name: usage(one) - before[name] for name, one in processes.items()}
         self.sent += run.orders
-        share = (time.monotonic() - loaded) / (loaded - began)
-        for name, used in spent.items():
-            used["cpu"] -= (before[name] - idle[name])["cpu"] * share
         spent["links"] = self.cluster.network.carried() - carried
         return {
             name: Counter({key: value / run.orders for key, value in used.items()})
@@ -122,7 +114,6 @@ class Rig:
 
     def note(self, name, value, unit):
         self.report.value(f"sizing.{name}", [value], unit)
-        print(name, value, flush=True)
 
     async def services(self, names, orders):
         ports = {key: f"127.0.0.1:{free_port()}" for key in ("replay_listen", "snapshot_listen")}
@@ -228,5 +219,5 @@ def bench_sizing(report, directory, *, quick):
     raise_open_files()
     site = loopback(directory / "sizing", relayed=True)._replace(tables_of=lambda _: {})
     with Cluster(directory / "sizing", site=site) as cluster:
-        rig = Rig(report, cluster, directory / "sizing-services", 0 if quick else IDLE_S)
+        rig = Rig(report, cluster, directory / "sizing-services")
         uvloop.run(measure(rig, quick))

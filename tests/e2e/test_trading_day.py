@@ -19,11 +19,12 @@ SOURCES = (
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_path):
-    day = Day(tmp_path, DaySummary(seed=1, shards=1), print)
+    day = Day(tmp_path, DaySummary(seed=1, shards=2), print)
 
     summary = await day.run(rounds=3)
 
     assert not summary.violations, day_table(summary)
+    assert (summary.transfers, summary.moves) == (3, 1)
     assert tuple(source.name for source in day.sources) == SOURCES
     amended = {row.trade_id for row in day.log if row.kind != TRADE}
     assert amended
