@@ -31,8 +31,15 @@ from exchange.model.codec import (
     decode_entry_head,
 )
 from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
-from exchange.model.enums import ExecType, Side
-from exchange.model.event import CancelRejected, MemberChanged, OrderState, Rejected, Repeated
+from exchange.model.enums import CancelReason, ExecType, Side
+from exchange.model.event import (
+    CancelRejected,
+    MemberChanged,
+    OrderState,
+    Rejected,
+    Repeated,
+    Restated,
+)
 from exchange.model.layout import CodecError
 from exchange.model.order_marks import marked_orders
 from exchange.model.reject import RejectReason
@@ -184,6 +191,9 @@ class Checker:
                 f"{self._next_seq} is next",
             )
         self._next_seq = batch.head.last_seq + 1
+        for _, _, event in batch.events:
+            if isinstance(event, Restated) and event.reason == CancelReason.MOVED:
+                self._fold.expect_moved(event.order)
         for record in batch.events:
             for text in self._fold.on_event(record.event):
                 self.found("I9", f"seq {record.seq}: {text}")
@@ -280,9 +290,9 @@ class Checker:
 
 
 def _is_without_effect(event: object) -> bool:
-    """Whether the command only met its own memory: a repeat, or its key with other content."""
+    """Whether the command was a retry, reused its key, or must be sent again after a move."""
     if isinstance(event, Rejected | CancelRejected):
-        return event.reason == RejectReason.DUPLICATE_CL_ORD_ID
+        return event.reason in {RejectReason.DUPLICATE_CL_ORD_ID, RejectReason.SYMBOL_MOVED}
     return isinstance(event, Repeated)
 
 

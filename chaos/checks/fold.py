@@ -84,6 +84,10 @@ class MarketFold:
             return self._on_order(event.order, is_new=is_new)
         return []
 
+    def expect_moved(self, order: OrderState) -> None:
+        """An order is about to arrive from another shard, where its trades so far took place."""
+        self._tallies[order.order_id] = Tally(order.cum_qty, order.cum_notional)
+
     def levels(self, instrument_id: int) -> Side2Levels:
         """The displayed book as the feed tells it, price -> level, by side."""
         return self._levels[instrument_id]

@@ -21,7 +21,7 @@ from exchange.client.clearing_calls import Clearing
 from exchange.feeds.directory import Directory
 from exchange.model.batch import EventBatch
 from exchange.model.enums import CancelReason
-from exchange.model.event import Accepted, Restated, Trade
+from exchange.model.event import Accepted, Canceled, OrderState, Restated, Trade
 from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.services.audit.heads import KeyList
 from exchange.services.audit.proofs import verify_trail
@@ -41,11 +41,13 @@ class LogTrades:
 
     Attributes:
         accepted: how often each (member, client order id) was accepted.
+        moved: for each order, how often it left for another shard, less how often it arrived.
     """
 
     def __init__(self) -> None:
         self.rows: list[Row] = []
         self.accepted: Counter[tuple[str, str]] = Counter()
+        self.moved: Counter[str] = Counter()
         self._directory = Directory()
 
     def on_batch(self, batch: EventBatch) -> None:
@@ -59,12 +61,19 @@ class LogTrades:
             elif isinstance(event, Restated) and event.reason == CancelReason.MOVED:
                 order = event.order  # its Accepted was the arrival from another shard
                 self.accepted[member_name(directory, order.member_id), order.cl_ord_id] -= 1
+                self.moved[self._terms(order, order.leaves_qty)] -= 1
+            elif isinstance(event, Canceled) and event.reason == CancelReason.MOVED:
+                self.moved[self._terms(event.order, event.canceled_qty)] += 1
             elif isinstance(event, Trade | TradeBusted | TradeCorrected):
                 kind, symbol = EVENT_KINDS[type(event)], directory.symbol(event.instrument_id)
                 terms = event.trade_id, Decimal(event.qty), decimal_price(event.price)
                 for side, order in (BUY, event.buy), (SELL, event.sell):
                     member = member_name(directory, order.member_id)
                     self.rows.append(Row(kind, symbol, *terms, side, member))
+
+    def _terms(self, order: OrderState, open_qty: int) -> str:
+        name = f"{member_name(self._directory, order.member_id)} {order.cl_ord_id}"
+        return f"{name} at {decimal_price(order.price)}, {order.cum_qty} filled, {open_qty} open"
 
 
 class ItchTape:

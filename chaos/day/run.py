@@ -14,8 +14,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from decimal import Decimal
 from pathlib import Path
 
-from exchange.model.shard_moves import DONE
-
 from chaos.checks.checker import Checker, Violation
 from chaos.checks.journal_reader import entries_of
 from chaos.day import records
@@ -38,6 +36,7 @@ from exchange.client import (
 from exchange.client.clearing_calls import Clearing
 from exchange.errors import ExchangeError
 from exchange.model.enums import Phase
+from exchange.model.shard_moves import DONE
 
 TRADERS = {"grpc": GrpcTrader, "fix": FixTrader, "rest": RestTrader, "ouch": OuchTrader}
 """By member, which is named after its protocol."""
@@ -290,10 +289,12 @@ class Day:
     async def _compare(self) -> None:
         self._tell("comparing")
         accepted: Counter[tuple[str, str]] = Counter()
+        moved: Counter[str] = Counter()
         for shard in self._venue.shards:
             replayed = await self._replay(shard)
             self.log += replayed.rows
-            accepted += replayed.accepted
+            accepted.update(replayed.accepted)
+            moved.update(replayed.moved)
         self.summary.orders, self.summary.trades = accepted.total(), len(standing(self.log)) // 2
 
         async def disagreements() -> list[str]:
@@ -303,6 +304,7 @@ class Day:
             return found + self._unacknowledged(accepted) + await self._wrong_balances()
 
         found = await _obstacles(disagreements)
+        found += [f"a move lost or changed the order {x}" for x, count in moved.items() if count]
         crosses = {cross for tape in self._tapes for cross in tape.crosses}
         due = {(symbol, cross) for symbol in self._venue.symbols for cross in "OC"}
         found += [f"ITCH has no auction trade {cross}" for cross in sorted(due - crosses)]
