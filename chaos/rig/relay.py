@@ -26,6 +26,9 @@ from typing import Any
 
 CHUNK_BYTES = 1 << 16
 CHUNKS_IN_FLIGHT = 1024
+CONNECT_S = 2.0
+"""A new connection gives up on a held link, or all retries would arrive at once when it heals."""
+
 LOOPBACK = "127.0.0.1"
 
 Pair = tuple[str, str]
@@ -72,7 +75,8 @@ class Relay:
     ) -> None:
         host, _, port = target.rpartition(":")
         try:
-            await self._gates[pair].wait()
+            async with asyncio.timeout(CONNECT_S):
+                await self._gates[pair].wait()
             far, forth = await asyncio.open_connection(host, int(port))
         except OSError:
             back.transport.abort()

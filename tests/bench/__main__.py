@@ -1,6 +1,6 @@
 """`python -m tests.bench` (`make bench`): measure, print a table, write `var/bench/latest.json`.
 
-    python -m tests.bench                    all, under five minutes
+    python -m tests.bench                    all but `sizing`, under five minutes
     python -m tests.bench --quick            the same with few samples, to see that it runs
     python -m tests.bench --only pipeline    one section (see --help); the file then holds only that
 
@@ -78,12 +78,14 @@ SECTIONS: dict[str, Bench] = {
     "sizing": lambda report, where, quick: bench_sizing(report, where, quick=quick),
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }
+ON_REQUEST = {"sizing"}
+"""Too long for a run of everything."""
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Measure; the exit status."""
     options = _parse(arguments)
-    wanted = [name for name in SECTIONS if not options.only or name in options.only]
+    wanted = [name for name in SECTIONS if name in (options.only or SECTIONS.keys() - ON_REQUEST)]
     if options.directory is not None:
         options.directory.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="lockstep-bench-", dir=options.directory) as where:
