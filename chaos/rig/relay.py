@@ -50,7 +50,8 @@ class Relay:
         """Listen for `dialer`, and carry what comes to `target`, where `peer` is; HOST:PORT."""
 
         async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            await self._carry((dialer, peer), target, reader, writer)
+            with suppress(asyncio.CancelledError):  # the relay ends; asyncio would log each one
+                await self._carry((dialer, peer), target, reader, writer)
 
         server = await asyncio.start_server(carry, LOOPBACK, 0)
         self._servers.append(server)
