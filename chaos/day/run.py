@@ -38,7 +38,12 @@ from exchange.errors import ExchangeError
 from exchange.model.enums import Phase
 from exchange.model.shard_moves import DONE
 
-TRADERS = {"grpc": GrpcTrader, "fix": FixTrader, "rest": RestTrader, "ouch": OuchTrader}
+TRADERS: dict[str, Callable[..., Trader]] = {
+    "grpc": GrpcTrader,
+    "fix": FixTrader,
+    "rest": RestTrader,
+    "ouch": OuchTrader,
+}
 """By member, which is named after its protocol."""
 
 CASH, SHARES = Decimal(10_000_000), 100_000
@@ -68,7 +73,7 @@ class Day:
         self.log: list[Row] = []
         self.sources: list[Source] = []
         self._directory, self._began = directory, time.monotonic()
-        self._tell = lambda text: tell(f"{time.monotonic() - self._began:5.0f} s  {text}")
+        self._output = tell
         self._chance = random.Random(summary.seed)
         self._traders: dict[str, Trader] = {}
         self._copies: dict[str, FixClient] = {}
@@ -83,6 +88,7 @@ class Day:
             try:
                 await self._set_up()
                 async with asyncio.TaskGroup() as group:
+                    clients: tuple[Trader | FixClient | records.ItchTape, ...]
                     clients = *self._traders.values(), *self._copies.values(), *self._tapes
                     listening = [group.create_task(client.listen()) for client in clients]
                     await self._trade(draw(self.summary.seed, rounds, self.summary.shards))
@@ -94,6 +100,9 @@ class Day:
                 self.summary.violations += [Violation("I12", x) for x in _texts(failures)]
         self.summary.seconds = time.monotonic() - self._began
         return self.summary
+
+    def _tell(self, text: str) -> None:
+        self._output(f"{time.monotonic() - self._began:5.0f} s  {text}")
 
     async def _set_up(self) -> None:
         venue, operator = self._venue, self._venue.operator
