@@ -85,7 +85,8 @@ async def test_windows_are_exact_to_the_nanosecond_and_pruning_keeps_minutes(run
     tape = Tape(LocalCache("", SCHEMA).db)
     Products(ProductState(), tape).fold(run.events)
     for at, (_, ts_ns, _, _) in enumerate(run.trades):
-        assert tape.since(1, ts_ns).volume == sum(one[3] for one in run.trades[at:])
+        # The run ends with a two-for-one split.
+        assert tape.since(1, ts_ns).volume == 2 * sum(one[3] for one in run.trades[at:])
     assert tape.prune(1, run.ts_ns + HOUR)
     assert tape.prints(1, 0, 9) == list(tape.candles(1, SECOND, 0, TIMESTAMP_MAX_NS)) == []
     assert tape.since(1, 0).trade_count == len(run.trades)
