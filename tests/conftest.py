@@ -21,7 +21,7 @@ from unittest import mock
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.in_ci import IN_CI
+from tests.effort import IN_CI
 
 OPT_IN = {
     "slow": "takes many seconds: make test-slow",

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.in_ci import IN_CI
+from tests.effort import IN_CI
 
 JUDGES = Path(__file__).parents[2] / ".judges"
 

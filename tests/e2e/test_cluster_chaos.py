@@ -17,9 +17,9 @@ from chaos.faults.fault import SHIM
 from chaos.rig import shim
 from chaos.runs import behind
 from chaos.runs.cluster_run import draw, run
-from tests.in_ci import often
+from tests.effort import often
 
-KILLS = often(6, in_ci=20)
+KILLS = often(6, thorough=20)
 KILLED = ("kill_primary", "kill_primary", "kill_standby", "kill_arbiter", "kill_dr", "kill_all")
 PARTED = ("isolate_primary", "deafen_primary", "mute_primary", "part_data_nodes", "flap")
 BENT = () if shim.missing() else ("hung_disk_primary", "clock_swing_primary")

@@ -11,11 +11,13 @@ from pathlib import Path
 import pytest
 
 from chaos.runs.kill9 import run
-from tests.in_ci import often
+from tests.effort import often
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("kills", [often(6, in_ci=20), pytest.param(200, marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "kills", [often(6, thorough=20), pytest.param(200, marks=pytest.mark.long)]
+)
 def test_what_was_acknowledged_survives_every_kill(tmp_path: Path, seed: int, kills: int) -> None:
     lines: list[str] = []
     summary = run(tmp_path, seed=seed, kills=kills, tell=lines.append)

@@ -9,7 +9,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from exchange.model import command as c
 from exchange.model.enums import OrdType, Phase, TimeInForce
-from tests.in_ci import often
+from tests.effort import often
 from tests.properties.auction_judge import AuctionJudge
 from tests.strategies import (
     admin_commands,
@@ -123,4 +123,4 @@ class AuctionMachine(RuleBasedStateMachine):
 
 
 TestAuctionMachine = AuctionMachine.TestCase
-TestAuctionMachine.settings = settings(max_examples=often(20, in_ci=60), stateful_step_count=50)
+TestAuctionMachine.settings = settings(max_examples=often(20, thorough=60), stateful_step_count=50)

@@ -9,7 +9,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from exchange.model import command as c
 from exchange.model import event as e
-from tests.in_ci import often
+from tests.effort import often
 from tests.properties.market_judge import Judge
 from tests.strategies import (
     admin_commands,
@@ -113,4 +113,4 @@ class MarketMachine(RuleBasedStateMachine):
 
 
 TestMarketMachine = MarketMachine.TestCase
-TestMarketMachine.settings = settings(max_examples=often(20, in_ci=60), stateful_step_count=60)
+TestMarketMachine.settings = settings(max_examples=often(20, thorough=60), stateful_step_count=60)

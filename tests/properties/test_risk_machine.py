@@ -16,7 +16,7 @@ from exchange.model import risk_event as re
 from exchange.model.batch import EventBatch
 from exchange.model.enums import AssetClass, OrdType, Side, TimeInForce
 from exchange.model.risk import AccountType
-from tests.in_ci import often
+from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.recorder import ABC, order
 from tests.risk_desk import RiskDesk
@@ -186,4 +186,4 @@ class RiskMachine(RuleBasedStateMachine):
 
 
 TestRiskMachine = RiskMachine.TestCase
-TestRiskMachine.settings = settings(max_examples=often(15, in_ci=40), stateful_step_count=40)
+TestRiskMachine.settings = settings(max_examples=often(15, thorough=40), stateful_step_count=40)

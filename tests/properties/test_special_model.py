@@ -11,7 +11,7 @@ from exchange.model import command as c
 from exchange.model import event as e
 from exchange.model.enums import Side
 from exchange.model.terms import NO_TERMS, ChangedTerms, OrderTerms
-from tests.in_ci import often
+from tests.effort import often
 from tests.properties.special_order_book import Effect, Special, SpecialOrderBook
 from tests.properties.special_trader import TICK, SpecialTrader
 from tests.recorder import ABC, Recorder
@@ -146,7 +146,7 @@ class Comparison:
         return effects
 
 
-@pytest.mark.parametrize("number", range(often(2, in_ci=4)))
+@pytest.mark.parametrize("number", range(often(2, thorough=4)))
 @pytest.mark.slow
 def test_the_engine_does_what_the_slow_market_does(number: int, seed: int) -> None:
     run = Comparison(random.Random(seed + number))

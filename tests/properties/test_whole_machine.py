@@ -21,7 +21,7 @@ from exchange.model.codec import EventRecord
 from exchange.model.command import CommandKind
 from exchange.model.enums import OrdType, Phase
 from exchange.model.records import COMMANDS
-from tests.in_ci import often
+from tests.effort import often
 from tests.properties.whole_judge import WholeJudge
 from tests.properties.whole_trader import NOT_DRAWN, SECOND, WholeTrader
 from tests.recorder import ABC, buy, sell
@@ -77,7 +77,7 @@ def over_a_session(
 
 
 TestWholeMachine = WholeMachine.TestCase
-TestWholeMachine.settings = settings(max_examples=often(15, in_ci=30), stateful_step_count=40)
+TestWholeMachine.settings = settings(max_examples=often(15, thorough=30), stateful_step_count=40)
 
 
 class Run:

@@ -101,7 +101,7 @@ def run(command: list[str], compiler: str) -> int:
         "ASAN_OPTIONS": "detect_leaks=0:abort_on_error=1:handle_abort=1",
         "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
         "PYTHONPATH": ".",
-        "CI": "",  # the short form of each random test; CI runs the long one without sanitizers
+        "CI": "",  # fewer Hypothesis examples; CI runs more without sanitizers
         "LOCKSTEP_FUZZ_COMMANDS": os.environ.get("LOCKSTEP_FUZZ_COMMANDS", COMMANDS),
     }
     return subprocess.run(command, cwd=TREE, env=os.environ | settings, check=False).returncode

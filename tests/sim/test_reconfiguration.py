@@ -6,12 +6,12 @@ from collections import Counter
 
 from chaos.sim.run import run
 from chaos.sim.shape import RECONFIGURATION_SEEDS
-from tests.in_ci import often
+from tests.effort import often
 
 
 def test_no_change_of_members_breaks_an_invariant():
     faults = Counter()
-    for seed in RECONFIGURATION_SEEDS[: often(6, in_ci=12)]:
+    for seed in RECONFIGURATION_SEEDS[: often(6, thorough=12)]:
         outcome = run(seed)
         assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
         faults += outcome.faults

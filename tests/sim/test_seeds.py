@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from chaos.sim.run import run
-from tests.in_ci import often
+from tests.effort import often
 
-SEEDS = often(60, in_ci=300)
+SEEDS = often(60, thorough=300)
 CHUNK = 10
 KEPT = Path(__file__).with_name("seeds.txt")
 

@@ -13,7 +13,7 @@ from storage.commit_mark import MARK_FILE
 from storage.data_directory import DataDirectory, environment_paths
 from storage.errors import CorruptionError, StorageError
 from storage.verify_content import STAGES, Findings, run_stage
-from tests.in_ci import often
+from tests.effort import often
 
 
 def everything(path: Path) -> object:
@@ -65,7 +65,7 @@ def test_any_flipped_byte_is_detected_or_was_not_in_use(
     metas = st.integers(0, 2 * 4096 - 1) | st.integers(0, 160) | st.integers(4096, 4096 + 160)
     outcomes = {"detected": 0, "unused": 0}
 
-    @settings(max_examples=often(150, in_ci=400), deadline=None, database=None)
+    @settings(max_examples=often(150, thorough=400), deadline=None, database=None)
     @given(position=metas | st.integers(0, len(original) - 1), bit=st.integers(0, 7))
     def check(position: int, bit: int) -> None:
         wrong = bytearray(original)

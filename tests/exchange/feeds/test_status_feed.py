@@ -22,8 +22,8 @@ from exchange.model.command import Command, Halt, SetPhase
 from exchange.model.enums import BreakerScope, Phase, Side
 from exchange.model.event_scan import kinds_of
 from exchange.model.trading_rules import TradingRules, default_rules
+from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun
-from tests.in_ci import often
 from tests.recorder import buy, sell
 from tests.strategies import SMALL_WORLD, admin_commands, auction_commands, new_orders
 
@@ -108,7 +108,7 @@ def bare(states: list[TradingState]) -> list[tuple[object, ...]]:
 
 
 @given(auction_days(), st.integers(0, 30))
-@settings(max_examples=often(25, in_ci=80))
+@settings(max_examples=often(25, thorough=80))
 def test_the_states_are_the_engines_after_every_batch(run: Entries, loaded_at: int) -> None:
     market = MarketRun()
     folded = TradingStates()
@@ -186,7 +186,7 @@ async def read(reader: StatusSubscription) -> StatusUpdate | None:
 
 
 @given(auction_days(), st.lists(st.integers(0, 5), min_size=31, max_size=31), st.integers(1, 3))
-@settings(max_examples=often(15, in_ci=40))
+@settings(max_examples=often(15, thorough=40))
 def test_whoever_reads_when_has_the_states_of_now(
     run: Entries, reads: list[int], notices_max: int
 ) -> None:

@@ -15,17 +15,17 @@ from exchange.model.command import CancelOrder, CommandKind, EngageKillSwitch
 from exchange.model.enums import CancelReason, KillScope
 from exchange.model.event import AdminAccepted, AdminRejected, Canceled, Expired
 from exchange.model.reject import RejectReason
+from tests.effort import often
 from tests.fuzz.course import Course
 from tests.fuzz.steps import Entry
 from tests.fuzz.twins import Twins
-from tests.in_ci import often
 from tests.recorder import START_NS
 
 pytestmark = pytest.mark.skipif(
     NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
 )
 SESSION_OPENED = CommandKind.SESSION_OPENED.value  # before it: orders
-ENTRIES, RUNS = often(600, in_ci=1_000), often(1, in_ci=3)
+ENTRIES, RUNS = often(600, thorough=1_000), often(1, in_ci=3)
 """Several runs, since the state grows in each and is digested around each command."""
 
 BY_COMMAND = frozenset(

@@ -13,7 +13,7 @@ import pytest
 from exchange.engine.build import BUILT_ENGINES
 from exchange.model.risk_event import MarginCall
 from exchange.sim import Market
-from tests.in_ci import often
+from tests.effort import often
 
 pytestmark = pytest.mark.skipif("native" not in BUILT_ENGINES, reason="no native engine is built")
 
@@ -61,7 +61,7 @@ class Twins:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("run", range(often(5, in_ci=10)))
+@pytest.mark.parametrize("run", range(often(5, thorough=10)))
 def test_decisions_near_the_limits_are_exact(run, seed):
     chance = random.Random(seed + run)
     prices = dict.fromkeys(list(INSTRUMENTS)[: run % 5 + 1], 100.0)

@@ -15,17 +15,17 @@ from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
 from exchange.model.codec import encode_command, encode_entry
 from exchange.model.command import OpenSession
+from tests.effort import often
 from tests.fuzz.course import COMMANDS_A_COURSE, Course, run_course
 from tests.fuzz.twins import Twins
-from tests.in_ci import often
 from tests.recorder import START_NS
 
 pytestmark = pytest.mark.skipif(
     NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
 )
-RUNS = often(20, in_ci=40)
+RUNS = often(20, thorough=40)
 DAMAGED = 150
-COMMANDS = int(os.environ.get("LOCKSTEP_FUZZ_COMMANDS") or often(100_000, in_ci=1_000_000))
+COMMANDS = int(os.environ.get("LOCKSTEP_FUZZ_COMMANDS") or often(100_000, thorough=1_000_000))
 
 
 @pytest.mark.parametrize("run", range(RUNS))

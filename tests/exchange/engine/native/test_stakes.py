@@ -19,10 +19,10 @@ from exchange.model.event import AdminRejected, Rejected
 from exchange.model.event_scan import kinds_of
 from exchange.model.trading_rules import ScheduleStep
 from tests.bench.risk_workload import RiskWorkload
+from tests.effort import often
 from tests.exchange.engine.native.operator_desk import MEMBERS, SECOND
 from tests.exchange.engine.native.test_same_bytes import opened
 from tests.fuzz.steps import Entry
-from tests.in_ci import often
 from tests.recorder import Recorder, buy, sell
 
 pytestmark = pytest.mark.skipif(
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.skipif(
 ENTRIES = 300
 
 
-@pytest.mark.parametrize("run", range(often(8, in_ci=24)))
+@pytest.mark.parametrize("run", range(often(8, thorough=24)))
 @pytest.mark.slow
 def test_portfolios_are_the_same_after_every_command(run: int, seed: int) -> None:
     """The first account is asked for each time, the others now and then: changes pile up there.

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from exchange.engine.reference.auctions.auction import Uncross, find_uncross
 from exchange.engine.reference.auctions.auction_curve import AuctionCurve
 from exchange.model.enums import Side
-from tests.in_ci import often
+from tests.effort import often
 
 BUY, SELL = Side.BUY.value, Side.SELL.value
 Book = dict[int, int]
@@ -178,7 +178,7 @@ CAPS = st.one_of(
 MARKET = st.tuples(st.sampled_from([0, 0, 1, 5, 12]), st.sampled_from([0, 0, 1, 5, 12]))
 
 
-@settings(max_examples=often(400, in_ci=1_500))
+@settings(max_examples=often(400, thorough=1_500))
 @given(
     bids=BOOKS,
     asks=BOOKS,
