@@ -1,6 +1,6 @@
 """A cluster of real processes under faults: nothing acknowledged is lost or done twice.
 
-20 kill -9 in CI, 6 elsewhere; 5 partitions, a disk that hangs and a clock that jumps, under load.
+Several kill -9, 5 partitions, a disk that hangs and a clock that jumps, under load.
 
 The run is `chaos/runs/cluster_run.py`, the judge `chaos/checks/checker.py`. More of it: `make
 chaos`.

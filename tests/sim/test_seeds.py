@@ -1,7 +1,6 @@
 """The production replication code survives the simulator's faults, seed after seed.
 
-300 of them in CI, 60 elsewhere. A failure prints the seed and the command that replays it; such a
-seed goes into `seeds.txt`.
+A failure prints the seed and the command that replays it; such a seed goes into `seeds.txt`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Both engines give the same bytes: random commands over the whole command space.
 
-What is drawn and compared is in `tests/fuzz`. All runs together draw a million commands in CI and a
-tenth of that elsewhere, or as many as `LOCKSTEP_FUZZ_COMMANDS` says.
+What is drawn and compared is in `tests/fuzz`. All runs together draw `COMMANDS` commands, or as
+many as `LOCKSTEP_FUZZ_COMMANDS` says.
 """
 
 from __future__ import annotations
