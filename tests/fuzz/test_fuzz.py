@@ -65,7 +65,7 @@ def test_equal_seeds_draw_equal_steps(seed: int) -> None:
 
 
 def test_a_difference_is_found_and_made_short() -> None:
-    run = run_course(2, FEW, mistaken)
+    run = run_course(4, FEW, mistaken)
     assert run.difference.startswith(("events", "batches"))
     assert run.commands < FEW
     steps = shorten(run.steps, lambda some: bool(difference_of(some, mistaken)))

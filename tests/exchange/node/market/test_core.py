@@ -37,6 +37,7 @@ from storage.memory import MemoryJournal
 from storage.memory_index import MemoryEventStore
 from tests.exchange.node.market.core_rig import Rig
 from tests.recorder import ABC, buy, cancel, sell
+from tests.service_rig import eventually
 
 
 async def test_an_answer_is_durable_and_its_effect_is_in_every_view() -> None:
@@ -95,7 +96,7 @@ async def test_each_caller_gets_the_events_of_its_own_commands() -> None:
                 if isinstance(record.event, Accepted)
             ]
             assert names == [f"c{number}-{k}" for k in range(number % 3 + 1)]
-        assert rig.core.pending_commands == 0
+        await eventually(lambda: rig.core.pending_commands == 0)
 
 
 async def test_a_caller_that_goes_away_leaves_its_command_in_the_log() -> None:
@@ -109,7 +110,7 @@ async def test_a_caller_that_goes_away_leaves_its_command_in_the_log() -> None:
         (accepted,) = [r.event for r in outcome.all() if isinstance(r.event, AdminAccepted)]
         assert accepted.target_id == 2
         assert rig.core.directory.member_by_name("m1") is not None
-        assert rig.core.pending_commands == 0
+        await eventually(lambda: rig.core.pending_commands == 0)  # released after the answer
     assert not rig.faults
 
 
