@@ -98,7 +98,7 @@ proto: $(STAMP) ## regenerate exchange/api from proto/
 	  --python_out=. --pyi_out=. --grpc_python_out=. --mypy_grpc_out=. $(PROTOS)
 
 proto-check: $(STAMP) ## fail when exchange/api differs from what proto/ generates
-	$(BIN)/python -m pytest -q -p no:randomly tests/test_tidy_proto.py
+	$(BIN)/python -m pytest -q tests/test_tidy_proto.py
 
 .PHONY: docs layouts
 docs: $(STAMP) ## regenerate the CLI and configuration references
