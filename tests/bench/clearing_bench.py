@@ -79,7 +79,7 @@ async def _run(trades, where):
             backlog, size = [], 0
     await store.close()
     assert (books.head.last_trade, len(books.obligations)) == (trades, 0)
-    assert not compare(books, engine).breaks
+    assert not compare(books, {0: engine}).breaks
     return {**spent, "peak_MB": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024}
 
 

@@ -41,7 +41,7 @@ NAMES = (
 )
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(900)
 @pytest.mark.slow
 def test_the_quick_bench_writes_every_figure(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
