@@ -169,9 +169,13 @@ async def test_one_web_endpoint_covers_both_shards(tmp_path):
         await alice.order("BUY", "1", "99", clientOrderId="alive")
         await socket.next(lambda one: any(row["clientOrderId"] == "alive" for row in one["data"]))
         assert (await alice.get("/orders"))["unavailableShards"] == ["s2"]
-        cluster = await staff.get("/operations/cluster")
-        assert cluster["shards"] == ["s1", "s2"]
-        assert any("s2 is unavailable" in alarm["text"] for alarm in cluster["alarms"])
+
+        async def shows_the_outage():
+            cluster = await staff.get("/operations/cluster")
+            assert cluster["shards"] == ["s1", "s2"]
+            return any("s2 is unavailable" in alarm["text"] for alarm in cluster["alarms"])
+
+        await eventually(shows_the_outage)
         halt = {"reason": "drill", "requestId": "h"}
         assert "s2" in (await staff.post("/operations/halt", halt, status=503))["detail"]
         await bring_up(v, "s2", "web")

@@ -6,6 +6,7 @@ import asyncio
 from decimal import Decimal
 
 from exchange.api.v1 import admin_service_pb2 as admin
+from exchange.client import UnavailableError
 from exchange.client.messages import NodeStatus
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Limit, Params, View
@@ -110,10 +111,14 @@ async def get_cluster(call: Call) -> Cluster:
     monitors = call.gateway.monitors
     views = await asyncio.gather(*(monitor.view() for monitor in monitors.values()))
     for (shard, monitor), view in zip(monitors.items(), views, strict=True):
-        services = await shard.client.services() if view.leading else []
         nodes, name = view.nodes, shard.name
         unnamed = sorted(view.errors.keys() - {node.endpoint for node in nodes})
         alarms = [(endpoint, "does not answer") for endpoint in unnamed]
+        try:
+            services = await shard.client.services() if view.leading else []
+        except UnavailableError as error:  # the primary has stopped since the view was taken
+            services = []
+            alarms.append(("services", error.message))
         alarms += ((node.name, text) for node in nodes for text in node.alarms)
         alarms += ((row.name, text) for row in services for text in row.alarms)
         cluster.alarms += (Alarm(f"{name} {source}".lstrip(), text) for source, text in alarms)
