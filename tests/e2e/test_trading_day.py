@@ -16,7 +16,7 @@ SOURCES = (
 )
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(1200)
 async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_path):
     day = Day(tmp_path, DaySummary(seed=1, shards=2), print)
