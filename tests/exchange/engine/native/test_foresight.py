@@ -25,7 +25,7 @@ pytestmark = pytest.mark.skipif(
     NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
 )
 SESSION_OPENED = CommandKind.SESSION_OPENED.value  # before it: orders
-ENTRIES, RUNS = often(600, thorough=1_000), often(1, in_ci=3)
+ENTRIES, RUNS = often(600, thorough=1_000), often(1, thorough=3)
 """Several runs, since the state grows in each and is digested around each command."""
 
 BY_COMMAND = frozenset(
