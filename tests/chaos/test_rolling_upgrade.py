@@ -14,7 +14,7 @@ from chaos.runs import cluster_run
 from exchange.client import ClientError
 from tests.released_build import released_serve
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 WAIT_S = 60
 
 

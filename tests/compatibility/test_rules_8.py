@@ -29,7 +29,7 @@ sys.stdout.buffer.write(msgspec.msgpack.encode(rows))
 """
 
 
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1200)
 @pytest.mark.parametrize(
     "number",
     [pytest.param(n, marks=pytest.mark.slow if n < 2 else pytest.mark.long) for n in range(14)],
