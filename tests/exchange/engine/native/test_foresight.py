@@ -38,6 +38,8 @@ BY_COMMAND = frozenset(
         CancelReason.DARK_BOOK_CLOSED,
         CancelReason.INSTRUMENT_RETIRED,
         CancelReason.END_OF_DAY,
+        CancelReason.MOVED,
+        CancelReason.CANCEL_ON_DISCONNECT,
     }
 )
 
@@ -84,7 +86,7 @@ class Prophet:
         if any(isinstance(event, Uncrossed) for event in events):  # which ended some too
             assert ended <= foreseen.ended_count
         else:
-            assert ended == foreseen.ended_count
+            assert ended == foreseen.ended_count, events
         self.told["refused" if reason else "ending" if ended else "accepted"] += 1
 
 
