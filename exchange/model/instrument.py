@@ -286,7 +286,7 @@ class Instrument(msgspec.Struct, frozen=True, gc=False):
         return 0 <= self.reference_price <= PRICE_MAX and on_tick
 
 
-INSTRUMENT_FIELDS = tuple(field.name for field in msgspec.structs.fields(Instrument))[:-1]
+INSTRUMENT_FIELDS = Instrument.__struct_fields__[:-1]
 """The fields that a mask can name."""
 BASIC_FIELDS = (1 << INSTRUMENT_FIELDS.index("base_asset")) - 1
 """The mask of the fields that rules version 8 has."""

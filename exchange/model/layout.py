@@ -70,14 +70,15 @@ class Layout(Generic[R]):
     def __init__(self, record: type[R], fields: str, *nested: Layout[Any]) -> None:
         fields, _, added = fields.partition("|")
         pairs = [(item.split()[0], item.split()[1]) for item in fields.split(",")]
-        declared = [field.name for field in msgspec.structs.fields(record)]
+        declared = list(record.__struct_fields__)
         self.extension: Layout[Any] | None = None
         if added:
             own = sum(kind in {"record", "list"} for _, kind in pairs)
             extra = msgspec.defstruct(record.__name__, declared[len(pairs) :])
             self.extension = Layout(extra, added, *nested[own:])
             declared, nested = declared[: len(pairs)], nested[:own]
-        self.defaults = tuple(f.default for f in msgspec.structs.fields(record)[len(pairs) :])
+        optional = len(record.__struct_fields__) - len(pairs)
+        self.defaults = record.__struct_defaults__[-optional:] if optional else ()
         if [name for name, _ in pairs] != declared:
             raise TypeError(f"layout of {record.__name__} does not list its fields: {declared}")
         fixed = [i for i, (_, kind) in enumerate(pairs) if kind in FIXED_CODES]

@@ -34,15 +34,14 @@ from exchange.model.terms import NO_TERMS
 
 
 def _head_rows(state: State) -> list[r.HeadRow]:
-    fields = [field.name for field in msgspec.structs.fields(r.HeadRow)]
-    values = {name: getattr(state, name) for name in fields}
+    values = {name: getattr(state, name) for name in r.HeadRow.__struct_fields__}
     values["events_digest"] = int.from_bytes(state.events_digest, "little")
     return [r.HeadRow(**values)]
 
 
 def _load_head(state: State, row: r.HeadRow) -> None:
-    for field in msgspec.structs.fields(r.HeadRow):
-        setattr(state, field.name, getattr(row, field.name))
+    for name in row.__struct_fields__:
+        setattr(state, name, getattr(row, name))
     state.events_digest = row.events_digest.to_bytes(16, "little")
 
 
