@@ -10,7 +10,6 @@ compare-and-set. So any number of callers may run this at once, or die in it:
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
@@ -19,11 +18,11 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
-from exchange.api.v1.record_service_pb2 import Record
 from exchange.client.commands import new_id
 from exchange.client.errors import (
     InvalidRequestError,
     NotFoundError,
+    OverloadedError,
     RefusedError,
     UnavailableError,
 )
@@ -37,8 +36,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-AT_ONCE = 100
-"""Records of a parcel that are written or deleted together."""
+AT_ONCE = 48
+"""Records of a parcel that are written or deleted in one call: 3/4 of the default message limit."""
 
 
 async def finish_move(client: Client, symbol: str) -> None:
@@ -136,28 +135,32 @@ class _Mover:
 
     async def _copy(self) -> None:
         """Copy the parcel. If the target has no room for it, the import refuses what is there."""
-        for parts in await self._parts(self._source):
-            puts = (self._target.put_record(PARCELS, part.key, part.value) for part in parts)
-            with suppress(RefusedError):
-                await asyncio.gather(*puts)
+        records = await self._source.list_records(PARCELS, self._prefix)
+        with suppress(RefusedError):
+            await _update(self._target, [pb.ParcelPart(key=x.key, value=x.value) for x in records])
 
     async def _discard(self, shard: Client) -> None:
-        async def delete(key: str) -> None:
-            with suppress(NotFoundError):
-                await shard.delete_record(PARCELS, key)
-
-        for parts in await self._parts(shard):
-            await asyncio.gather(*(delete(part.key) for part in parts))
-
-    async def _parts(self, shard: Client) -> list[list[Record]]:
-        parts = await shard.list_records(PARCELS, self._prefix)
-        return [parts[at : at + AT_ONCE] for at in range(0, len(parts), AT_ONCE)]
+        records = await shard.list_records(PARCELS, self._prefix)
+        await _update(shard, [pb.ParcelPart(key=x.key) for x in records])
 
     async def _place(self, shard: Client) -> None:
         placed, version = await _get(shard, SYMBOLS, self._symbol, Placement)
         if placed is None or placed.moves < self._move.moves:
             wanted = Placement(self._move.to_shard, self._move.moves)
             await _put(shard, SYMBOLS, self._symbol, wanted, version)
+
+
+async def _update(shard: Client, parts: list[pb.ParcelPart], size: int = AT_ONCE) -> None:
+    for at in range(0, len(parts), size):
+        request = pb.UpdateParcelRequest(parts=parts[at : at + size])
+        try:
+            with suppress(NotFoundError):  # another caller deleted a part first
+                await shard.transfer_call("UpdateParcel", request, new_id())
+        except (InvalidRequestError, OverloadedError):  # the shard has a lower size limit
+            if size == 1:
+                raise
+            await _update(shard, parts[at:], size // 2)
+            return
 
 
 async def _get(shard: Client, namespace: str, key: str, kind: type[T]) -> tuple[T | None, int]:

@@ -14,10 +14,11 @@ from exchange.api.v1.shard_transfer_service_pb2 import (
     MoveStep,
     SendFundsRequest,
 )
-from exchange.client import ClientError, RefusedError
+from exchange.client import ClientError, RefusedError, new_order
 from exchange.client.caller import Caller
 from exchange.client.messages import AccountLimits
 from exchange.client.symbol_move import finish_move
+from exchange.config.node_config import LimitsConfig
 from exchange.model.shard_transfer import PARCELS
 from exchange.model.shards import shard_number
 from exchange.services.shards.courier import run_courier
@@ -128,6 +129,21 @@ async def test_a_symbol_moves_there_and_back_with_its_orders_and_their_cash(tmp_
         await rig.admin.move_symbol("ABC", "s1")
         await assert_book_is_on(rig, "s1")
         assert await cash(rig, "bob") == [1000, 0]
+
+
+@pytest.mark.parametrize("limit", ["message_bytes", "entry_bytes"])
+async def test_a_parcel_of_many_records_fits_a_shard_with_a_low_size_limit(tmp_path, limit):
+    async with sharded(tmp_path, node={"limits": LimitsConfig(**{limit: 20_000})}) as rig:
+        names = [f"o{number}" for number in range(1000)]
+        async with rig.client("alice").order_session() as session:
+            for at in range(0, len(names), 100):
+                await session.send(
+                    new_order("ABC", "buy", 1, "99", cl_ord_id=x) for x in names[at : at + 100]
+                )
+        assert (await rig.admin.move_symbol("ABC")).state == "done"
+        source, target = (await rig.admin.shard_clients()).values()
+        assert [x.cl_ord_id for x in await target.list_orders(live_only=True)] == names
+        assert await source.list_records(PARCELS) == []
 
 
 async def test_a_refused_move_leaves_the_symbol_trading(tmp_path):

@@ -70,6 +70,11 @@ class ShardTransferServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolResponse.FromString,
                 _registered_method=True)
+        self.UpdateParcel = channel.unary_unary(
+                '/exchange.api.v1.ShardTransferService/UpdateParcel',
+                request_serializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelResponse.FromString,
+                _registered_method=True)
         self.ImportSymbol = channel.unary_unary(
                 '/exchange.api.v1.ShardTransferService/ImportSymbol',
                 request_serializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ImportSymbolRequest.SerializeToString,
@@ -131,6 +136,14 @@ class ShardTransferServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def UpdateParcel(self, request, context):
+        """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
+        one, the call fails with that reason and the others still take effect.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ImportSymbol(self, request, context):
         """Takes a symbol from the records of a parcel. For services.
         """
@@ -175,6 +188,11 @@ def add_ShardTransferServiceServicer_to_server(servicer, server):
                     servicer.ExportSymbol,
                     request_deserializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolResponse.SerializeToString,
+            ),
+            'UpdateParcel': grpc.unary_unary_rpc_method_handler(
+                    servicer.UpdateParcel,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelResponse.SerializeToString,
             ),
             'ImportSymbol': grpc.unary_unary_rpc_method_handler(
                     servicer.ImportSymbol,
@@ -372,6 +390,33 @@ class ShardTransferService:
             '/exchange.api.v1.ShardTransferService/ExportSymbol',
             exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.ExportSymbolResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def UpdateParcel(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ShardTransferService/UpdateParcel',
+            exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_shard__transfer__service__pb2.UpdateParcelResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -49,6 +49,10 @@ class ShardTransferServiceStub:
     """Lists the last move of each symbol, on the home shard."""
     ExportSymbol: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ExportSymbolRequest, _shard_transfer_service_pb2.ExportSymbolResponse]
     """Puts a symbol into the records of a parcel. For services."""
+    UpdateParcel: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.UpdateParcelRequest, _shard_transfer_service_pb2.UpdateParcelResponse]
+    """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
+    one, the call fails with that reason and the others still take effect.
+    """
     ImportSymbol: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ImportSymbolRequest, _shard_transfer_service_pb2.ImportSymbolResponse]
     """Takes a symbol from the records of a parcel. For services."""
 
@@ -73,6 +77,10 @@ class ShardTransferServiceAsyncStub(ShardTransferServiceStub):
     """Lists the last move of each symbol, on the home shard."""
     ExportSymbol: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ExportSymbolRequest, _shard_transfer_service_pb2.ExportSymbolResponse]  # type: ignore[assignment]
     """Puts a symbol into the records of a parcel. For services."""
+    UpdateParcel: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.UpdateParcelRequest, _shard_transfer_service_pb2.UpdateParcelResponse]  # type: ignore[assignment]
+    """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
+    one, the call fails with that reason and the others still take effect.
+    """
     ImportSymbol: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ImportSymbolRequest, _shard_transfer_service_pb2.ImportSymbolResponse]  # type: ignore[assignment]
     """Takes a symbol from the records of a parcel. For services."""
 
@@ -136,6 +144,16 @@ class ShardTransferServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_shard_transfer_service_pb2.ExportSymbolResponse, _abc.Awaitable[_shard_transfer_service_pb2.ExportSymbolResponse]]:
         """Puts a symbol into the records of a parcel. For services."""
+
+    @_abc_1.abstractmethod
+    def UpdateParcel(
+        self,
+        request: _shard_transfer_service_pb2.UpdateParcelRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_shard_transfer_service_pb2.UpdateParcelResponse, _abc.Awaitable[_shard_transfer_service_pb2.UpdateParcelResponse]]:
+        """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
+        one, the call fails with that reason and the others still take effect.
+        """
 
     @_abc_1.abstractmethod
     def ImportSymbol(

@@ -145,7 +145,7 @@ RULES: dict[str, dict[P, str]] = {
         P.FUNDS: "SendFunds",
         P.VENUE_READ: "ListMoves",
         P.MARKET_CONTROL: "RequestMove",
-        P.SERVICE: "ReceiveFunds ExportSymbol ImportSymbol",
+        P.SERVICE: "ReceiveFunds ExportSymbol UpdateParcel ImportSymbol",
     },
     "SignInService": {
         P.PUBLIC: "GetSignInMethods BeginEnrolment Enrol SignIn BeginOidc FinishOidc "

@@ -17,7 +17,6 @@ from exchange.model.codec import encode_command
 from exchange.model.event_scan import kinds_of
 from exchange.model.record_store import (
     ANY_VERSION,
-    VALUE_BYTES_MAX,
     DeleteRecord,
     PutRecord,
     RecordChanged,
@@ -41,9 +40,8 @@ class RecordServicer:
         """Write a record."""
         _check_namespace(request.namespace, call)
         by = self._desk.signature(call, request.request_id)
-        if len(request.value) > VALUE_BYTES_MAX:
-            raise check.fault("value", f"{len(request.value)} bytes, at most {VALUE_BYTES_MAX} fit")
-        command = PutRecord(_expected(request), *_name(request), request.value, **by)
+        value = check.record_value(request.value)
+        command = PutRecord(_expected(request), *_name(request), value, **by)
         outcome = await self._core.submit(encode_command(command), 1)
         response = pb.PutRecordResponse(
             header=response_header(self._core, outcome.batch.head.log_index),

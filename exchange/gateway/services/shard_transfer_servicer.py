@@ -18,15 +18,17 @@ from exchange.gateway.call import Call
 from exchange.gateway.ports import Core
 from exchange.gateway.services.admin_desk import AdminDesk, Signature
 from exchange.gateway.translate import field_checks as check
+from exchange.gateway.translate.admin_outcome import raise_if_refused
 from exchange.gateway.translate.header import response_header
 from exchange.gateway.translate.money import cash_bound, cash_text
 from exchange.gateway.translate.named import named_account, named_instrument, named_member
 from exchange.gateway.translate.page_token import decode_named_token, encode_page_token, page_size
 from exchange.model import shard_moves as model
+from exchange.model.codec import encode_command
 from exchange.model.command import Command
-from exchange.model.record_store import PutRecord
+from exchange.model.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.shard_moves import Debit, Move, Step
-from exchange.model.shard_transfer import ExportSymbol, ImportSymbol, MoveFunds
+from exchange.model.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, MoveFunds
 from exchange.model.units import TEXT_MAX
 
 T = TypeVar("T")
@@ -167,6 +169,26 @@ class ShardTransferServicer:
             instrument.instrument_id, int(request.cancel_session_orders), *fields
         )
         return await self._desk.answer(command, pb.ExportSymbolResponse)
+
+    async def UpdateParcel(
+        self, request: pb.UpdateParcelRequest, call: Call
+    ) -> pb.UpdateParcelResponse:
+        """Write or delete parts. Both are idempotent, so the call has no request id."""
+        check.check_count(len(request.parts), check.LISTED_MAX)
+        commands = []
+        for part in request.parts:
+            by = self._desk.signature(call, secrets.token_hex(12))
+            where = ANY_VERSION, PARCELS, check.text(part.key, "key")
+            value = check.record_value(part.value)
+            command = PutRecord(*where, value, **by) if value else DeleteRecord(*where, **by)
+            commands.append(encode_command(command))
+        if not commands:
+            raise check.fault("parts", "is required")
+        outcome = await self._core.submit(b"".join(commands), len(commands))
+        raise_if_refused(outcome)
+        return pb.UpdateParcelResponse(
+            header=response_header(self._core, outcome.batch.head.log_index)
+        )
 
     async def ImportSymbol(
         self, request: pb.ImportSymbolRequest, call: Call

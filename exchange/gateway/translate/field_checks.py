@@ -11,6 +11,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.errors import ClientFault
 from exchange.model.enums import is_number_of
+from exchange.model.record_store import VALUE_BYTES_MAX
 from exchange.model.units import (
     CL_ORD_ID_MAX,
     NAME_MAX,
@@ -82,6 +83,13 @@ def check_count(count: int, maximum: int) -> None:
         raise ClientFault(
             "TOO_MANY_COMMANDS", f"more than {maximum} commands in one message; send several"
         )
+
+
+def record_value(value: bytes) -> bytes:
+    """The value of a replicated record."""
+    if len(value) > VALUE_BYTES_MAX:
+        raise fault("value", f"{len(value)} bytes, at most {VALUE_BYTES_MAX} fit")
+    return value
 
 
 def enum_number(value: int, kind: type[IntEnum], field: str) -> int:
