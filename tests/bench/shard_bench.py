@@ -20,8 +20,10 @@ from tests.bench.figures import Report
 from tests.bench.served_node import TICK, OrderFlow
 
 SYMBOLS = 4
-SIZES = (1000, 4000)
-"""Orders per call. Each call has all symbols, so a shard gets a message of a quarter the size."""
+SIZES = (1000, 4000, 16_000)
+"""Orders per call. Each call has all symbols, so a shard gets a message of a quarter the size.
+
+The largest exceeds one message, so both venues get full ones."""
 
 
 def bench_shards(report: Report, where: Path, *, quick: bool) -> None:
@@ -32,7 +34,7 @@ def bench_shards(report: Report, where: Path, *, quick: bool) -> None:
         for count, data in places.items():
             options = "--single --port 0 --detach --no-services --no-demo-setup"
             run_exchange("up", "--data", data, "--shards", count, *options.split())
-        samples = asyncio.run(_measure(places, *((4000, 1) if quick else (40_000, 5))))
+        samples = asyncio.run(_measure(places, *((4000, 1) if quick else (96_000, 5))))
     finally:
         for data in places.values():
             run_exchange("down", "--data", data)
