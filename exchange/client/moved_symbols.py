@@ -17,6 +17,15 @@ def is_misrouted(result: CommandResult) -> bool:
     return report.reject_reason == api.REJECT_REASON_SYMBOL_MOVED
 
 
+def is_duplicate(reports: Sequence[ExecutionReport]) -> bool:
+    """Whether a new order was rejected for its id, which may have been used before a move."""
+    return any(
+        report.reject_reason == api.REJECT_REASON_DUPLICATE_CL_ORD_ID
+        and report.exec_type == api.EXEC_TYPE_REJECTED
+        for report in reports[:1]
+    )
+
+
 def without_moves(reports: Sequence[ExecutionReport]) -> list[ExecutionReport]:
     """Reports in which a moved order is one restatement, with its terms and its new order id.
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar, cast
@@ -29,6 +29,7 @@ from exchange.client.errors import (
     ShardsUnconfirmedError,
     UnavailableError,
 )
+from exchange.client.moved_symbols import is_duplicate
 from exchange.client.retry import Attempts
 from exchange.client.shard_calls import ShardCalls, first_answer
 from exchange.model.enums import InstrumentStatus, KillScope, OrdStatus
@@ -46,6 +47,7 @@ from exchange.model.shards import (
 REDIRECT_S_FIRST, REDIRECT_S_MAX = 0.005, 0.1
 MOVE_POLL_S = 0.02
 PREVIEW_S = 1.0
+EARLIER_S = 2.0
 NO_PREVIEW = Fault("UNAVAILABLE", "NOT_REACHED", "it did not answer")
 ADDITIONS = ("Create", "Rotate", "Invite", "Put", "DeleteRecord", "Decide")
 """Changes that succeed although a shard is down: the mirror adds them there later."""
@@ -251,8 +253,41 @@ class ShardRouting(ShardCalls):
         sent = await self._by_symbol(order.symbol, rpc)
         if has_moved(sent[0]) and await self.locate(order.symbol):
             directory.recent[order.cl_ord_id] = directory.owner(order.symbol)
-            return await self._by_symbol(order.symbol, rpc)
+            sent = await self._by_symbol(order.symbol, rpc)
+        if is_duplicate(sent[0].reports) and (first := await self.first_answers({0: order})):
+            return first[0], sent[1]
         return sent
+
+    async def first_answers(
+        self, retries: Mapping[int, orders.NewOrder]
+    ) -> dict[int, orders.SubmitOrderResponse]:
+        """The answers of the shards that accepted these orders before their symbols moved.
+
+        The new shard has only the ids of finished orders, and rejects a retry as a duplicate. That
+        rejection stands for an order that is not found within EARLIER_S.
+        """
+        directory, found = self.shard_directory, dict[int, orders.SubmitOrderResponse]()
+
+        async def ask(name: str, at: int, order: orders.NewOrder) -> None:
+            read = Rpc("orders", "GetOrder", orders.GetOrderRequest(cl_ord_id=order.cl_ord_id))
+            if (await self.on(name, read))[0].order.symbol == order.symbol:
+                request = orders.SubmitOrderRequest(order=order)
+                answer, _ = await self.on(
+                    name, Rpc("orders", "SubmitOrder", request, order.cl_ord_id)
+                )
+                if not (is_duplicate(answer.reports) or has_moved(answer)):
+                    found[at] = answer
+
+        async def search(name: str) -> None:
+            for at, order in retries.items():
+                if name != directory.owner(order.symbol):
+                    with suppress(ClientError):  # that shard has no such order, or is down
+                        await ask(name, at, order)
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(EARLIER_S):
+                await asyncio.gather(*map(search, directory.shards))
+        return found
 
     async def _change(self, rpc: Rpc) -> Sent:
         change = rpc.request.cancel if rpc.name == "CancelOrder" else rpc.request.replace

@@ -14,6 +14,7 @@ from typing import Any, Self
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.commands import Command
 from exchange.client.errors import ClientError, RefusedError, UnavailableError
+from exchange.client.moved_symbols import is_duplicate
 from exchange.client.order_session import OrderSession
 from exchange.client.shard_calls import first_answer
 from exchange.client.shard_routing import SYMBOL_MOVED, ShardRouting
@@ -136,19 +137,34 @@ class RoutedSession(OrderSession):
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._client.timeout_s
         results = await _in_order(len(batch), parts)
-        while loop.time() < deadline and (again := await self._misrouted(batch, results)):
+        rest = {
+            at: batch[at]
+            for at, result in enumerate(results)
+            if not (reports := result.reports) or reports[0].reject_reason
+        }
+        while loop.time() < deadline and (again := await self._misrouted(rest, results)):
             async with self._posting:
                 parts = await self._post(list(again.values()))
             for at, result in zip(again, await _in_order(len(again), parts), strict=True):
                 results[at] = result
+        retries = {
+            at: command
+            for at, command in rest.items()
+            if isinstance(command, pb.NewOrder) and is_duplicate(results[at].reports)
+        }
+        if retries:
+            for at, first in (await self._client.first_answers(retries)).items():
+                del results[at].reports[:]
+                results[at].reports.extend(first.reports)
         return results
 
-    async def _misrouted(self, batch: list[Command], results: Results) -> dict[int, Command]:
+    async def _misrouted(self, batch: dict[int, Command], results: Results) -> dict[int, Command]:
         """The commands to send again, by position, once the directory has been corrected."""
         client, again = self._client, dict[int, Command]()
         directory = client.shard_directory
         located: dict[str, bool] = {}
-        for at, result in enumerate(results):
+        for at in batch:
+            result = results[at]
             reports = result.reports
             if reports and reports[0].reject_reason != SYMBOL_MOVED:
                 continue

@@ -19,6 +19,7 @@ from exchange.client.caller import Caller
 from exchange.client.messages import AccountLimits
 from exchange.client.symbol_move import finish_move
 from exchange.config.node_config import LimitsConfig
+from exchange.model.reject import RejectReason
 from exchange.model.shard_transfer import PARCELS
 from exchange.model.shards import shard_number
 from exchange.services.shards.courier import run_courier
@@ -144,6 +145,26 @@ async def test_a_parcel_of_many_records_fits_a_shard_with_a_low_size_limit(tmp_p
         source, target = (await rig.admin.shard_clients()).values()
         assert [x.cl_ord_id for x in await target.list_orders(live_only=True)] == names
         assert await source.list_records(PARCELS) == []
+
+
+async def test_a_retry_of_an_order_that_was_filled_before_a_move_gets_its_answer(tmp_path):
+    async with sharded(tmp_path) as rig:
+        order, changed = (new_order("ABC", "buy", qty, "99", cl_ord_id="a") for qty in (4, 5))
+        await rig.client("bob").submit_order("ABC", "sell", 10, "99")
+        first = await rig.client("alice").send(order)
+        await rig.admin.move_symbol("ABC")
+        alice = rig.client("alice")
+        async with alice.order_session() as session:
+            (retry, other), single = await session.send([order, changed]), await alice.send(order)
+        for report in retry.reports[0], single.reports[0]:
+            assert (report.poss_dup, report.order_id) == (True, first.order_id)
+            assert not report.reject_reason
+        assert other.reports[0].reject_reason == RejectReason.DUPLICATE_CL_ORD_ID
+        assert sorted(row.qty for row in await rig.admin.positions()) == [-4, 4]
+        await rig.stop_shard("s1")
+        assert (await alice.send(order)).reports[
+            0
+        ].reject_reason == RejectReason.DUPLICATE_CL_ORD_ID
 
 
 async def test_a_refused_move_leaves_the_symbol_trading(tmp_path):

@@ -233,6 +233,18 @@ async def paged(http, path, rows, field):
     return found
 
 
+async def test_a_rest_retry_after_a_move_returns_the_filled_order(tmp_path):
+    async with both(tmp_path, "web", config={"web": {"listen": "127.0.0.1:0"}}) as v:
+        v.url = v.endpoints["http"]
+        alice = await _http(v, "alice")
+        await v.client("bob").submit_order("ABC", "sell", 10, "100")
+        first = await alice.order("BUY", "4", "100", clientOrderId="a")
+        await v.admin.move_symbol("ABC")
+        await v.context("web").sync()
+        retry = await alice.order("BUY", "4", "100", clientOrderId="a")
+        assert (retry["orderId"], retry["status"]) == (first["orderId"], "FILLED")
+
+
 async def test_clearing_keeps_one_book_of_both_shards(tmp_path):
     async with both(tmp_path, "clearing") as v:
         desk = Desk(tmp_path, v.admin, v.client)

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, OrderSession, OutcomeUnknownError
-from exchange.client.moved_symbols import is_misrouted
+from exchange.client.moved_symbols import is_duplicate, is_misrouted
 from exchange.client.rejections import explain_rejection
 from exchange.gateway.translate.status import REASONS
 from exchange.model.reject import RejectReason
@@ -77,7 +77,7 @@ class OrderEntry:
             raise problem_of(shard.outage())
         if allows(principal, Permission.ORDER_SESSION):
             reports = await self._batched(principal, shard, command)
-        if reports is None:
+        if reports is None or (self._ctx.is_sharded and is_duplicate(reports)):
             try:
                 reports = list((await self._ctx.client_for(principal).send(command)).reports)
             except OutcomeUnknownError:
