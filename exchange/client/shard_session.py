@@ -163,13 +163,13 @@ class RoutedSession(OrderSession):
         client, again = self._client, dict[int, Command]()
         directory = client.shard_directory
         located: dict[str, bool] = {}
-        for at in batch:
+        for at, given in batch.items():
             result = results[at]
             reports = result.reports
             if reports and reports[0].reject_reason != SYMBOL_MOVED:
                 continue
-            command: Any = batch[at]
-            if isinstance(batch[at], pb.CancelOrder | pb.ReplaceOrder):
+            command: Any = given
+            if isinstance(given, pb.CancelOrder | pb.ReplaceOrder):
                 if reports and (change := await client.redirect(command, reports[0])):
                     again[at] = change
                 continue
