@@ -20,9 +20,10 @@ from exchange.config.cluster_config import ClusterNode
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
+from exchange.gateway.access.sealed_secrets import KEY_FILE
 
 
-def place_nodes(hosts: Sequence[str], port: int) -> list[ClusterNode]:
+def place_nodes(hosts: Sequence[str], port: int, prefix: str = "") -> list[ClusterNode]:
     """Put n1, n2, the arbiter and dr on HOST[:PORT] each. Nodes that share a host count up."""
     nodes, used = [], Counter[str]()
     for text, (name, kind) in zip(hosts, DEMO_KINDS, strict=False):
@@ -32,12 +33,16 @@ def place_nodes(hosts: Sequence[str], port: int) -> list[ClusterNode]:
             host, api = parse_address("host", text.lower())
         used[host] += 1
         addresses = {"api": join_address(host, api), "peer": join_address(host, api + PEER_OFFSET)}
-        nodes.append(msgspec.convert({"name": name, "kind": kind, **addresses}, ClusterNode))
+        fields = {"name": prefix + name, "kind": kind, **addresses}
+        nodes.append(msgspec.convert(fields, ClusterNode))
     return nodes
 
 
-def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
-    """Fill a new or empty directory, completely or not at all. Raises OperatorFault."""
+def write_cluster(directory: Path, nodes: Sequence[ClusterNode], venue: Path | None = None) -> None:
+    """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
+
+    A shard of `venue` shares its secrets key, and its certificates are added to that one's `pki`.
+    """
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
     directory.parent.mkdir(parents=True, exist_ok=True)
@@ -45,12 +50,17 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
     hosts = [parse_address("host", node.api)[0] for node in nodes]
     hosts += ["127.0.0.1"] if "localhost" in hosts else []
     cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
-    secrets_key = secrets.token_hex(32)  # data nodes share it, to decrypt API secrets
+    # Data nodes share it, to decrypt API secrets.
+    secrets_key = _secrets_key(venue) if venue else secrets.token_hex(32)
+    names, addresses = [node.name for node in nodes], sorted(set(hosts))
     with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".new") as name:
         new = Path(name)
         try:
-            pki.init(new / PKI_DIR, [node.name for node in nodes], addresses=sorted(set(hosts)))
-        except ValueError as error:
+            if venue:
+                _issue_in_copy(venue / PKI_DIR, new / PKI_DIR, names, addresses)
+            else:
+                pki.init(new / PKI_DIR, names, addresses=addresses)
+        except (ValueError, pki.PkiError) as error:
             raise OperatorFault(str(error)) from error
         for node in nodes:
             folder = new / node.name
@@ -58,12 +68,33 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode]) -> None:
             for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
                 shutil.copy(new / PKI_DIR / file, folder)
             if node.kind != "arbiter":
-                replace_text(folder / "secrets.key", secrets_key)
+                replace_text(folder / KEY_FILE, secrets_key)
             (folder / "node.toml").write_text(_node_toml(node, nodes, cluster_id), "utf-8")
             load_config(folder / "node.toml")
         directory.mkdir(exist_ok=True)
         for part in list(new.iterdir()):
-            shutil.move(part, directory)
+            if venue and part.name == PKI_DIR:
+                for file in part.iterdir():
+                    if file.stem in names:
+                        shutil.copy(file, venue / PKI_DIR)
+            else:
+                shutil.move(part, directory)
+
+
+def _secrets_key(venue: Path) -> str:
+    if not (venue / PKI_DIR / "ca.key").is_file():
+        raise OperatorFault(f"{venue} has no {PKI_DIR}/ca.key; name a folder of `exchange init`")
+    for file in (*venue.glob(KEY_FILE), *sorted(venue.glob(f"*/{KEY_FILE}"))):
+        return file.read_text("utf-8")
+    raise OperatorFault(f"{venue} has no {KEY_FILE}; copy that of one of its data nodes there")
+
+
+def _issue_in_copy(authority: Path, copy: Path, names: list[str], addresses: list[str]) -> None:
+    shutil.copytree(authority, copy)
+    for name in names:
+        if (taken := authority / f"{name}.pem").exists():
+            raise OperatorFault(f"{taken} exists; give the shard's directory another name")
+        pki.issue(copy, pki.NODE, name, addresses=addresses)
 
 
 def _node_toml(node: ClusterNode, nodes: Sequence[ClusterNode], cluster_id: str) -> str:

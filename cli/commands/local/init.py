@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import click
@@ -9,6 +10,9 @@ import click
 from cli.framework.params import Whole
 from cli.local.local_exchange import DEFAULT_PORT
 from exchange.errors import OperatorFault
+
+SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
+"""Short enough for the node name NAME-arbiter."""
 
 
 @click.command("init")
@@ -27,15 +31,24 @@ from exchange.errors import OperatorFault
     help="API port. Replication uses the port 100 above it.",
 )
 @click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
-def init_command(directory: Path, hosts: str, port: int, context: str | None) -> None:
+@click.option(
+    "--shard-of",
+    "venue",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="The DIRECTORY of a venue that this cluster will join. It shares that one's CA and keys.",
+)
+def init_command(
+    directory: Path, hosts: str, port: int, context: str | None, venue: Path | None
+) -> None:
     """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
 
     Copy each node's folder to its host and run `exchange serve` there. Keep DIRECTORY/pki to
     yourself: it holds the CA's key. The context becomes current if it is your first.
 
     \b
-    Example:
+    Examples:
       exchange init prod --hosts a.example.com,b.example.com,c.example.com
+      exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
     from cli.framework.contexts import Context, read_contexts, refuse_taken, save
     from cli.local.host_files import place_nodes, write_cluster
@@ -43,15 +56,21 @@ def init_command(directory: Path, hosts: str, port: int, context: str | None) ->
     names = [host.strip() for host in hosts.split(",")]
     if len(names) not in {3, 4}:
         raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {len(names)}")
-    nodes, root = place_nodes(names, port), directory.resolve()
+    root = directory.resolve()
+    if venue and not SHARD_NAME.fullmatch(root.name):
+        raise click.UsageError(
+            f"{root.name!r} names the shard and its nodes; use 1 to 24 of a-z 0-9 -"
+        )
+    nodes = place_nodes(names, port, f"{root.name}-" if venue else "")
+    keys = (venue or root).resolve() / "pki"
     context = context or root.name
     refuse_taken(context)
-    write_cluster(root, nodes)
+    write_cluster(root, nodes, venue)
     operator = Context(
         endpoints=",".join(node.api for node in nodes),
-        cacert=str(root / "pki/ca.pem"),
-        cert=str(root / "pki/operator.pem"),
-        key=str(root / "pki/operator.key"),
+        cacert=str(keys / "ca.pem"),
+        cert=str(keys / "operator.pem"),
+        key=str(keys / "operator.key"),
         units="display",
     )
     is_first = not read_contexts().contexts
@@ -63,6 +82,11 @@ def init_command(directory: Path, hosts: str, port: int, context: str | None) ->
         )
     state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
     click.echo(f"added the context {context}; {state}")
+    if venue:
+        endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
+        click.echo(
+            f"when they run, in the venue's context: exctl shard add {root.name} {endpoints}"
+        )
 
 
 @click.group("config")

@@ -23,6 +23,7 @@ from tests.cli.conftest import run
 from tests.tidy_source import ROOT
 
 HOSTS = "a.example.com,b.example.com,c.example.com"
+MORE_HOSTS = "d.example.com,e.example.com,f.example.com"
 
 
 @pytest.fixture(autouse=True)
@@ -53,6 +54,32 @@ def test_wrong_hosts_leave_nothing_behind(hosts):
     assert list(Path().iterdir()) == []
 
 
+def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
+    def files():
+        return sorted(Path().rglob("*"))
+
+    exchange(f"init prod --hosts {HOSTS}")
+    exchange(f"init s2 --hosts {MORE_HOSTS} --shard-of prod")
+    assert exchange("config check s2/s2-n1/node.toml s2/s2-n2/node.toml").count(": ok") == 2
+    for file in "ca.pem", "secrets.key":
+        assert Path("s2/s2-n1", file).read_text() == Path("prod/n1", file).read_text()
+    assert not list(Path("s2").rglob("ca.key"))
+    assert Path("prod/pki/s2-n1.key").stat().st_mode & 0o777 == 0o600
+    shutil.rmtree("s2")
+    before = files()
+    for line, text in [
+        (f"s2 --hosts {MORE_HOSTS} --shard-of prod --context new", "s2-n1.pem exists"),
+        (f"S_3 --hosts {MORE_HOSTS} --shard-of prod", "'S_3' names the shard"),
+        (f"s3 --hosts {MORE_HOSTS} --shard-of prod/n1", "has no pki/ca.key"),
+        ("s3 --hosts a:1,a:1,c --shard-of prod", "a:1"),
+    ]:
+        assert text in exchange(f"init {line}", 2)
+        assert files() == before
+    for file in Path("prod").glob("*/secrets.key"):
+        file.unlink()
+    assert "has no secrets.key" in exchange(f"init s3 --hosts {MORE_HOSTS} --shard-of prod", 2)
+
+
 def test_certificates_pass_strict_verification_by_dns_name():
     pki.init(Path("old"), ["n1"], addresses=["A.example.com"])
     pki.renew(Path("old"), Path("new"))
@@ -72,36 +99,73 @@ def test_certificates_pass_strict_verification_by_dns_name():
     assert old.crl_number < new.crl_number
 
 
+def commands_of(page, heading):
+    text = (ROOT / "docs" / page).read_text().partition(heading)[2]
+    return re.search(r"```sh\n(.*?)```", text, re.DOTALL)[1]
+
+
+def free_port_pair():
+    return next(port for port in free_ports(8) if can_bind(port + 100))
+
+
+def follow(lines, processes):
+    """Run a manual's commands. Servers run until `processes` closes."""
+    for line in lines.splitlines():
+        program, *words = shlex.split(line, comments=True)
+        if words[0] in {"serve", "service"}:
+            command = [sys.executable, "-m", "cli.exchange", *words]
+            server = processes.enter_context(subprocess.Popen(command, env=child_environment()))
+            processes.callback(server.kill)
+        elif program == "exchange":
+            exchange(shlex.join(words))
+        else:
+            result = run(*words)
+            assert result.exit_code == 0, (line, result.stderr)
+
+
+def trade(symbol):
+    for name, side in (("m0", "buy"), ("m19", "sell")):
+        identity = ("--cert", f"prod/pki/{name}.pem", "--key", f"prod/pki/{name}.key")
+        result = run(*identity, "order", "submit", symbol, side, "1", "10")
+    assert "filled" in result.stdout, result.output
+
+
 @pytest.mark.slow
-def test_the_manual_sets_up_a_tls_venue_in_ten_commands(monkeypatch):
+@pytest.mark.timeout(300)
+def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeypatch):
     monkeypatch.setenv("EXCTL_TIMEOUT", "60")
-    lines = re.search(r"```sh\n(.*?)```", (ROOT / "docs/venue.md").read_text(), re.DOTALL)[1]
+    lines = commands_of("venue.md", "## Three hosts")
     assert len(lines.splitlines()) <= 10
     Path("instruments.csv").write_text(
         "Symbol,Tick\n" + "".join(f"S{n},0.01\n" for n in range(500))
     )
     members = "".join(f"m{n},margin,USD,1000\n" for n in range(20))
     Path("members.csv").write_text(f"Name,Type,Currency,Deposit\n{members}")
-    port = next(port for port in free_ports(8) if can_bind(port + 100))
-    lines = lines.replace(HOSTS, f"localhost,127.0.0.2,127.0.0.3 --port {port}")
-    with ExitStack() as nodes:
-        for line in lines.splitlines():
-            program, *words = shlex.split(line, comments=True)
-            if words[0] == "serve":
-                name = Path(words[-1]).parent
-                shutil.move("prod" / name, name)
-                command = [sys.executable, "-m", "cli.exchange", *words]
-                node = nodes.enter_context(subprocess.Popen(command, env=child_environment()))
-                nodes.callback(node.kill)
-            elif program == "exchange":
-                exchange(shlex.join(words))
-            else:
-                result = run(*words)
-                assert result.exit_code == 0, (line, result.stderr)
+    port = free_port_pair()
+    init, rest = lines.replace(HOSTS, f"localhost,127.0.0.2,127.0.0.3 --port {port}").split("\n", 1)
+    with ExitStack() as processes:
+        follow(init, processes)
+        for name in "n1", "n2", "arbiter":
+            shutil.move(f"prod/{name}", name)
+        follow(rest, processes)
         assert run("instrument", "list").stdout.count("continuous") == 500
         assert run("limits", "get").stdout.count("margin") == 20
-        for name, side in (("m0", "buy"), ("m19", "sell")):
-            run("pki", "issue", "prod/pki", "member", name)
-            identity = ("--cert", f"prod/pki/{name}.pem", "--key", f"prod/pki/{name}.key")
-            result = run(*identity, "order", "submit", "S499", side, "1", "10")
-        assert "filled" in result.stdout, result.output
+        for name in "member m0", "member m19", "operator services":
+            follow(f"exctl pki issue prod/pki {name}", processes)
+        trade("S499")
+
+        shutil.copy("n1/secrets.key", "prod")
+        Path("services.toml").write_text(
+            f'endpoints = "localhost:{port},127.0.0.2:{port}"\ndata_dir = "services"\n[cluster]\n'
+            'ca_file = "prod/pki/ca.pem"\ncertificate_file = "prod/pki/services.pem"\n'
+            'key_file = "prod/pki/services.key"\n'
+        )
+        port, lines = free_port_pair(), commands_of("shards.md", "## Joining clusters")
+        lines = lines.replace("--shard-of", f"--port {port} --shard-of").replace("7001", str(port))
+        for number, host in enumerate(MORE_HOSTS.split(","), 4):
+            lines = lines.replace(host, f"127.0.0.{number}")
+        follow(lines + "exctl shard move S499 --to s2", processes)
+        for name in "m0", "m19":
+            follow(f"exctl shard transfer {name} {name} USD 100 --to s2", processes)
+        trade("S499")
+        assert re.search(r"m0 +S499 +2\b", run("--shard", "s2", "positions").stdout)
