@@ -37,6 +37,8 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from exchange.client import cancel_order, instrument, new_order, replace_order
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
@@ -55,6 +57,7 @@ from exchange.model.command import (
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Trade
 from exchange.model.instrument import Instrument
+from exchange.model.retirement import DEFAULT_WINDOW, RECENT_MAX, SetIdWindow
 from exchange.model.units import QTY_MAX
 
 PACKAGE = "ob_analytics"
@@ -254,6 +257,8 @@ def make_tape(events: Iterator[RecordedEvent]) -> Tape:
         CreateAccount(1, ASK_ACCOUNT, "account", "op"),
         CreateInstrument(_model_instrument(), "instrument", "op"),
         OpenSession(0, "open", "op"),
+        # A node reads retired orders from its event index. This engine has none, so it keeps all.
+        SetIdWindow(replace(DEFAULT_WINDOW, recent=RECENT_MAX), "window", "op"),
     ):
         run.send(admin)
     commands: list[FlowCommand] = []

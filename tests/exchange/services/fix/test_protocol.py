@@ -116,6 +116,7 @@ SEEDS = [
 PIECES = [*"\x01=-.0159Y\x00\xb2\xff", "", "9" * 5000, "\x0135=A", "\x0110=", "\x0134=", "\x018=x"]
 
 
+@pytest.mark.timeout(600)
 @pytest.mark.parametrize("rounds", [10_000, pytest.param(500_000, marks=pytest.mark.long)])
 def test_mutated_input_never_raises_and_all_output_is_well_formed(rounds):
     chance, seen = random.Random(rounds), Counter()
