@@ -82,7 +82,8 @@ async def test_each_shard_has_its_own_history_audit_and_market_data(venue):
 
         await eventually(is_quoted)
     assert " 30 " in exctl("book", "XYZ", "--at", "now").stdout
-    assert "--shard" in exctl("history", "query", "SELECT 1", code=1).stderr
+    assert "--shard" in exctl("history", "query", "FROM orders", code=1).stderr
+    assert "XYZ" in exctl("history", "query", "FROM orders", "--symbol", "XYZ").stdout
     assert "XYZ" in exctl("--shard", "s2", "history", "query", "FROM orders").stdout
 
 

@@ -171,7 +171,7 @@ def query(app: App, /, sql: str, out: Path | None, store: str | None, **filters:
       exctl history query "SELECT symbol, sum(price * qty) AS turnover FROM trades GROUP BY 1"
       exctl history query "DESCRIBE orders"
     """
-    with history_files(app, store) as files:
+    with history_files(app, store, filters["symbols"]) as files:
         from exchange.services.history.sql import database
 
         with database(files, sql, selection := _selection(**filters), progress) as db:
