@@ -12,8 +12,6 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.setup-stamp
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
-# Three workers keep two cores busy: tests spend a quarter of their time waiting for servers.
-PYTEST := $(BIN)/python -m pytest -n 3 --dist worksteal
 SOURCE := exchange storage replication cli chaos examples
 CODE := $(SOURCE) tests
 PROTOS = $(shell find proto/exchange -name '*.proto' | LC_ALL=C sort)
@@ -34,10 +32,10 @@ run: $(STAMP) ## set up, start a cluster of four on loopback until Ctrl-C; ARGS=
 ##@ Check
 .PHONY: test test-slow test-day judges conformance e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint proto-check warnings
 test: $(STAMP) ## the quick tests; skips are printed with reasons
-	$(PYTEST) $(ARGS)
+	$(BIN)/python -m pytest -n 2 $(ARGS)
 
 test-slow: $(STAMP) ## long repetitions and multi-process runs
-	$(PYTEST) -m slow $(ARGS)
+	$(BIN)/python -m pytest -n 2 -m slow $(ARGS)
 
 test-day: $(STAMP) ## a short trading day on two shards under chaos; it needs both cores
 	$(BIN)/python -m pytest -m long tests/e2e/test_trading_day.py $(ARGS)
@@ -46,7 +44,7 @@ judges: $(STAMP) ## install the outside clients and servers into .judges
 	tests/conformance/install $(BIN)/python
 
 conformance: judges ## test with them; LOCKSTEP_TEST_DATA names the public test files
-	$(PYTEST) -m conformance tests/conformance $(ARGS)
+	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(ARGS)
 
 e2e-long: $(STAMP) ## the tests that take minutes
 	$(BIN)/python -m pytest -m long $(ARGS)
