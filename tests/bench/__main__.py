@@ -1,6 +1,6 @@
 """`python -m tests.bench` (`make bench`): measure, print a table, write `var/bench/latest.json`.
 
-    python -m tests.bench                    all but `sizing`, under five minutes
+    python -m tests.bench                    all but `sizing`, about half an hour
     python -m tests.bench --quick            the same with few samples, to see that it runs
     python -m tests.bench --only pipeline    one section (see --help); the file then holds only that
 
