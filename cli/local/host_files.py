@@ -20,7 +20,8 @@ from exchange.config.cluster_config import ClusterNode
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
-from exchange.gateway.access.sealed_secrets import KEY_FILE
+
+KEY_FILE = "secrets.key"
 
 
 def place_nodes(hosts: Sequence[str], port: int, prefix: str = "") -> list[ClusterNode]:
@@ -74,9 +75,9 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode], venue: Path | N
         directory.mkdir(exist_ok=True)
         for part in list(new.iterdir()):
             if venue and part.name == PKI_DIR:
-                for file in part.iterdir():
-                    if file.stem in names:
-                        shutil.copy(file, venue / PKI_DIR)
+                for issued in part.iterdir():
+                    if issued.stem in names:
+                        shutil.copy(issued, venue / PKI_DIR)
             else:
                 shutil.move(part, directory)
 
