@@ -84,7 +84,8 @@ async def test_each_shard_has_its_own_history_audit_and_market_data(venue):
     assert " 30 " in exctl("book", "XYZ", "--at", "now").stdout
     assert "--shard" in exctl("history", "query", "FROM orders", code=1).stderr
     assert "XYZ" in exctl("history", "query", "FROM orders", "--symbol", "XYZ").stdout
-    assert "XYZ" in exctl("--shard", "s2", "history", "query", "FROM orders").stdout
+    pinned = await asyncio.to_thread(exctl, "--shard", "s2", "history", "query", "FROM orders")
+    assert "XYZ" in pinned.stdout
 
 
 async def test_the_console_shows_and_halts_both_shards(venue):
