@@ -49,12 +49,14 @@ class SubscribeAccessEventsRequest(_message.Message):
     def __init__(self, after: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class SubscribeAccessEventsResponse(_message.Message):
-    __slots__ = ("header", "events")
+    __slots__ = ("header", "events", "last_number")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
+    LAST_NUMBER_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     events: _containers.RepeatedCompositeFieldContainer[AccessEvent]
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ...) -> None: ...
+    last_number: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ..., last_number: _Optional[int] = ...) -> None: ...
 
 class HeartbeatRequest(_message.Message):
     __slots__ = ("instance", "services", "tokens_version")

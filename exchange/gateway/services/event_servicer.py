@@ -80,8 +80,9 @@ class EventServicer:
                     events = log.read(after, ACCESS_PAGE)
                 after = events[-1].number
             if events or time.monotonic() >= due:
-                header = response_header(self._core)
-                yield pb.SubscribeAccessEventsResponse(header=header, events=events)
+                yield pb.SubscribeAccessEventsResponse(
+                    header=response_header(self._core), events=events, last_number=log.count
+                )
                 due = time.monotonic() + self._heartbeat_s
             if len(events) < ACCESS_PAGE:
                 await asyncio.sleep(ACCESS_PERIOD_S)

@@ -32,7 +32,7 @@ BLOCK_RECORDS = 16_384
 LINGER_MS = 100
 FLUSH_S = 1.0
 FRESH_S = 3.0
-ORIGIN_DELAY_S = 0.15
+FRESH_POLL_S = 0.02
 SEAL_CHECK_S = 60.0
 
 
@@ -49,6 +49,7 @@ class Recorder:
         self._batches: list[EventBatch] = []
         self._access: list[AccessEvent] = []
         self._position, self._waiting = store.position, 0
+        self._cursors = dict(writer.tip.cursors)
         self._flushing, self._sealing, self._dirty = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
         self._writing, self._is_broken = asyncio.Lock(), False
 
@@ -72,10 +73,11 @@ class Recorder:
             with suppress(TimeoutError):
                 async with asyncio.timeout(FRESH_S):
                     seq = (await self._ctx.client.status()).last_seq
-                    while True:
-                        await asyncio.sleep(ORIGIN_DELAY_S)
-                        if self._position.seq >= seq:
-                            break
+                    ends = await self._ctx.unread_access_logs(self._cursors)
+                    while self._position.seq < seq or any(
+                        self._cursors.get(log_id, 0) < end for log_id, end in ends.items()
+                    ):
+                        await asyncio.sleep(FRESH_POLL_S)
         await self.flush()
 
     async def flush(self) -> None:
@@ -153,7 +155,7 @@ class Recorder:
             await self._added(1)
 
     async def _follow_access(self) -> None:
-        cursors = dict(self.writer.tip.cursors)
+        cursors = self._cursors
         async for events in self._ctx.access_events(cursors):
             log_id = events[0].log_id
             if lost := events[0].number - cursors.get(log_id, 0) - 1:

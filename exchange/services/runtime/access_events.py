@@ -10,9 +10,10 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
 from exchange.gateway.access.access_log import AccessLog
-from exchange.services.runtime.cluster_link import RETRY_S, ClusterLink, NodeLink, log
+from exchange.services.runtime.cluster_link import ClusterLink, NodeLink, log
 
 REPORT_EVENTS = 500
+RESUBSCRIBE_S = 0.5
 
 
 class AccessReporter:
@@ -38,6 +39,18 @@ class AccessReporter:
             self._sent = events[-1].number
 
 
+async def unread_access_logs(link: ClusterLink, after: Mapping[str, int]) -> dict[str, int]:
+    """The newest number of each answering node's log that has events beyond `after`."""
+    request = pb.SubscribeAccessEventsRequest(after=after)
+
+    async def first_page(node: NodeLink) -> pb.SubscribeAccessEventsResponse | None:
+        async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
+            return await anext(stream, None)
+
+    pages = await asyncio.gather(*(first_page(node) for node in link.nodes if node.role))
+    return {page.events[0].log_id: page.last_number for page in pages if page and page.events}
+
+
 async def read_access_events(
     link: ClusterLink, after: Mapping[str, int]
 ) -> AsyncGenerator[list[pb.AccessEvent], None]:
@@ -57,7 +70,7 @@ async def read_access_events(
                                 await pages.put(events)
                 except ClientError as error:
                     await pages.put(error)
-            await asyncio.sleep(5 * RETRY_S)
+            await asyncio.sleep(RESUBSCRIBE_S)
 
     tasks = [asyncio.create_task(follow(node)) for node in link.nodes]
     try:

@@ -23,7 +23,7 @@ from exchange.gateway.access.principal import NOBODY, Principal
 from exchange.gateway.access.tls_context import server_context
 from exchange.gateway.policies import Policy
 from exchange.services.runtime import listeners
-from exchange.services.runtime.access_events import read_access_events
+from exchange.services.runtime.access_events import read_access_events, unread_access_logs
 from exchange.services.runtime.authentication import Authentication, Verifier
 from exchange.services.runtime.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.cluster_link import ClusterLink
@@ -226,6 +226,10 @@ class Context(Clients, Generic[C]):
     def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent], None]:
         """Pages of all nodes' access logs. `after` maps `log_id` to the last `number` stored."""
         return read_access_events(self._link, after)
+
+    async def unread_access_logs(self, after: Mapping[str, int]) -> dict[str, int]:
+        """The numbers that `access_events` must reach to have read everything logged so far."""
+        return await unread_access_logs(self._link, after)
 
     def listen(self, address: str = "", usual_port: int = 0) -> socket.socket:
         """A listening socket on HOST:PORT; for "" on loopback, on the usual port or a free one."""

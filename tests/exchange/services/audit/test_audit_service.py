@@ -15,6 +15,7 @@ from exchange.node.process import clock_health
 from exchange.services.audit import recorder
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.search import KINDS, Search
+from exchange.services.runtime import access_events
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
 from tests.service_rig import eventually, refusal, venue
 
@@ -81,6 +82,16 @@ async def test_restarts_and_paging_lose_and_repeat_nothing(v, monkeypatch):
     for step in (1, -1):
         paged = await audit_records(v.admin, kinds=events, page_size=3, newest_first=step < 0)
         assert paged[::step][: len(records)] == records
+
+
+async def test_a_search_waits_for_origins_that_arrive_after_their_events(v, monkeypatch):
+    monkeypatch.setattr(access_events, "RESUBSCRIBE_S", 2.0)
+    monkeypatch.setattr(recorder, "FRESH_S", 30.0)
+    await v.restart_node()
+    await trade(v)
+    await v.caught_up()
+    accepted = await audit_records(v.admin, kinds=["accepted"])
+    assert [r.principal for r in accepted[-2:]] == ["bob", "alice"]
 
 
 @pytest.mark.slow
