@@ -32,7 +32,6 @@ BLOCK_RECORDS = 16_384
 LINGER_MS = 100
 FLUSH_S = 1.0
 FRESH_S = 3.0
-FRESH_POLL_S = 0.02
 SEAL_CHECK_S = 60.0
 
 
@@ -49,7 +48,7 @@ class Recorder:
         self._batches: list[EventBatch] = []
         self._access: list[AccessEvent] = []
         self._position, self._waiting = store.position, 0
-        self._cursors = dict(writer.tip.cursors)
+        self._cursors, self._advanced = dict(writer.tip.cursors), asyncio.Event()
         self._flushing, self._sealing, self._dirty = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
         self._writing, self._is_broken = asyncio.Lock(), False
 
@@ -77,7 +76,8 @@ class Recorder:
                     while self._position.seq < seq or any(
                         self._cursors.get(log_id, 0) < end for log_id, end in ends.items()
                     ):
-                        await asyncio.sleep(FRESH_POLL_S)
+                        self._advanced.clear()
+                        await self._advanced.wait()
         await self.flush()
 
     async def flush(self) -> None:
@@ -171,6 +171,7 @@ class Recorder:
     async def _added(self, count: int) -> None:
         self._waiting += count
         self._dirty.set()
+        self._advanced.set()
         if self._waiting >= BLOCK_RECORDS:
             await self.flush()
 
