@@ -11,7 +11,7 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1.market_data_service_pb2 import ListTradesRequest
 from exchange.api.v1.market_data_service_pb2_grpc import MarketDataServiceStub
 from exchange.api.v1.market_product_service_pb2 import MarketStatistics
-from exchange.model.enums import InstrumentStatus, Phase
+from exchange.model.enums import Phase
 from exchange.model.units import NS_PER_MS, PRICE_MAX
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Json, Millis, endpoint, now_ms
@@ -133,7 +133,7 @@ async def no_futures(_: Call) -> Json:
 
 @endpoint("GET exchangeInfo", "exchangeInfo")
 async def exchange_info(call: Call, params: Symbols) -> Json:
-    """Instruments and their filters. Those with a contract multiplier are not spot."""
+    """Instruments and their filters."""
     rate = {
         "rateLimitType": "RAW_REQUESTS",
         "interval": "SECOND",
@@ -143,8 +143,7 @@ async def exchange_info(call: Call, params: Symbols) -> Json:
     symbols = [
         _symbol(market, call.ctx.directory.phase(market.instrument.instrument_id))
         for market in await params.markets(call)
-        if market.instrument.status == InstrumentStatus.ACTIVE
-        and market.instrument.contract_multiplier == 1
+        if shapes.is_listed(market)
     ]
     return {
         "timezone": "UTC",
@@ -286,7 +285,8 @@ async def _tickers(
 ) -> object:
     named = await params.markets(call) if params.symbol or params.symbols else []
     rows = await call.ctx.reader.statistics(*(market.symbol for market in named))
-    shaped = [shape(await call.markets.get(row.symbol), row) for row in rows]
+    found = [(await call.markets.get(row.symbol), row) for row in rows]
+    shaped = [shape(market, row) for market, row in found if named or shapes.is_listed(market)]
     return shaped[0] if params.symbol else shaped
 
 

@@ -11,6 +11,7 @@ from exchange.api.v1 import market_product_service_pb2 as products
 from exchange.client.messages import ExecutionReport, Order, Portfolio, Trade
 from exchange.gateway.translate.money import cash_text
 from exchange.model.enums import (
+    InstrumentStatus,
     OrderFlag,
     OrdStatus,
     OrdType,
@@ -56,6 +57,12 @@ def interval_ms(interval: str) -> int:
     if interval not in INTERVALS:
         raise invalid("interval", f"{interval!r} is not one of {', '.join(INTERVALS)}")
     return int(interval[:-1]) * UNIT_MS[interval[-1]]
+
+
+def is_listed(market: Market) -> bool:
+    """Whether lists of all symbols show it. One with a contract multiplier is not spot."""
+    row = market.instrument
+    return row.status == InstrumentStatus.ACTIVE and row.contract_multiplier == 1
 
 
 def base_asset(market: Market) -> str:

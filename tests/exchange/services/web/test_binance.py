@@ -8,6 +8,8 @@ import time
 import aiohttp
 import pytest
 
+from exchange.api.v1.common_pb2 import INSTRUMENT_STATUS_RETIRED
+from exchange.client.messages import Instrument
 from tests.web_rig import pick
 
 ORDER = "symbol=BTCUSD&side=BUY&type=LIMIT&timeInForce=GTC&quantity=0.5&price=60000"
@@ -61,6 +63,20 @@ async def test_a_listen_key_streams_until_it_is_deleted(alice, bob):
     assert socket.raw.closed
     with pytest.raises(aiohttp.WSServerHandshakeError, match="400"):
         await alice.socket(f"/ws/{key}")
+
+
+async def test_lists_of_all_symbols_leave_out_a_retired_one(rig, alice):
+    retired = Instrument(symbol="XYZ", status=INSTRUMENT_STATUS_RETIRED)
+    await rig.admin.update_instrument(retired, ["status"])
+    await rig.caught_up()
+
+    listed = [row["symbol"] for row in (await signed(alice, "GET", "exchangeInfo"))["symbols"]]
+    assert listed == ["ABC", "BTC-USD"]
+    for path in ("ticker/24hr", "ticker/bookTicker", "ticker/price"):
+        assert [row["symbol"] for row in await signed(alice, "GET", path)] == listed
+    socket = await alice.socket("/stream?streams=!ticker@arr")
+    assert [row["s"] for row in (await socket.next())["data"]] == listed
+    assert (await signed(alice, "GET", "ticker/price", "symbol=XYZ"))["symbol"] == "XYZ"
 
 
 async def test_trade_lists_follow_busts_and_corrections(rig, alice, bob):
