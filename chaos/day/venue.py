@@ -16,8 +16,8 @@ from chaos.rig.site import loopback
 from cli.local.cluster_files import PKI_DIR, LocalNode, Tables
 from cli.local.ports import LOOPBACK, free_ports
 from exchange.client import AsyncClient
+from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.gateway.access.sealed_secrets import create_key_file
-from exchange.node.backup.service_files import SECRETS_KEY
 from exchange.services.itch.receiver import Line
 from exchange.services.itch.service import Config as ItchConfig
 
@@ -120,7 +120,7 @@ class Venue:
 
     async def start(self) -> None:
         """Start the nodes, join the shards once they are whole, and start the services."""
-        key = self.home.cluster.directory / PKI_DIR / SECRETS_KEY
+        key = self.home.cluster.directory / PKI_DIR / SECRETS_KEY_FILE
         create_key_file(key)
         for shard in self.shards[1:]:
             shutil.copy(key, shard.cluster.directory / PKI_DIR)

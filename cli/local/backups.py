@@ -9,14 +9,13 @@ from typing import Any
 
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
 from cli.local.service_process import CONFIG_FILE
-from exchange.config.node_config import load_config
+from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.files.documents import load
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.restore import Restored, restore_node
 from exchange.node.backup.service_files import (
     RESTORED_CONFIG,
-    SECRETS_KEY,
     SERVICES,
     NamedContent,
     read_database,
@@ -45,7 +44,7 @@ def companions(data: Path, config: Path | None, services: Path | None) -> Iterat
     """The service files and credentials that belong to the node with this data directory."""
     data = data.absolute()
     root = data.parents[2] if data.match(f"{NODES_DIR}/*/data") else data
-    secrets_key = data / SECRETS_KEY
+    secrets_key = data / SECRETS_KEY_FILE
     config = config or data.parent / "node.toml"
     node = load_config(config) if config.is_file() else None
     if node and Path(node.data_dir).resolve() == data.resolve():
@@ -53,7 +52,7 @@ def companions(data: Path, config: Path | None, services: Path | None) -> Iterat
         if node.auth.token_file:
             yield from read_tree("tokens.toml", Path(node.auth.token_file))
     yield from _services(root, services)
-    yield from read_tree(SECRETS_KEY, secrets_key)
+    yield from read_tree(SECRETS_KEY_FILE, secrets_key)
 
 
 def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
@@ -81,13 +80,13 @@ def restore(
     key = key and master_for(data, key).source
     with new_directory(data):
         staging = data / "restoring"  # inside, since `data` may be a mount point
-        directories, secrets_key = [staging], staging / SECRETS_KEY
+        directories, secrets_key = [staging], staging / SECRETS_KEY_FILE
         cluster_id = cluster_id or f"lockstep-{uuid.uuid4().hex[:12]}"
         if port is not None:
             nodes = lay_out(staging, port, tables={"encryption": {"key": key}} if key else None)
             cluster_id = load_config(nodes[0].config).cluster_id
             directories = [node.data for node in nodes if node.kind != "arbiter"]
-            secrets_key = staging / PKI_DIR / SECRETS_KEY
+            secrets_key = staging / PKI_DIR / SECRETS_KEY_FILE
         done = [
             restore_node(backup, one, last, cluster_id=cluster_id, key=key) for one in directories
         ]

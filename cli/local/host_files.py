@@ -17,11 +17,9 @@ from cli.local.cluster_files import DEMO_KINDS, PEER_OFFSET, PKI_DIR
 from cli.security import pki
 from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.cluster_config import ClusterNode
-from exchange.config.node_config import load_config
+from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
-
-KEY_FILE = "secrets.key"
 
 
 def place_nodes(hosts: Sequence[str], port: int, prefix: str = "") -> list[ClusterNode]:
@@ -69,7 +67,7 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode], venue: Path | N
             for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
                 shutil.copy(new / PKI_DIR / file, folder)
             if node.kind != "arbiter":
-                replace_text(folder / KEY_FILE, secrets_key)
+                replace_text(folder / SECRETS_KEY_FILE, secrets_key)
             (folder / "node.toml").write_text(_node_toml(node, nodes, cluster_id), "utf-8")
             load_config(folder / "node.toml")
         directory.mkdir(exist_ok=True)
@@ -85,9 +83,9 @@ def write_cluster(directory: Path, nodes: Sequence[ClusterNode], venue: Path | N
 def _secrets_key(venue: Path) -> str:
     if not (venue / PKI_DIR / "ca.key").is_file():
         raise OperatorFault(f"{venue} has no {PKI_DIR}/ca.key; name a folder of `exchange init`")
-    for file in (*venue.glob(KEY_FILE), *sorted(venue.glob(f"*/{KEY_FILE}"))):
+    for file in (*venue.glob(SECRETS_KEY_FILE), *sorted(venue.glob(f"*/{SECRETS_KEY_FILE}"))):
         return file.read_text("utf-8")
-    raise OperatorFault(f"{venue} has no {KEY_FILE}; copy that of one of its data nodes there")
+    raise OperatorFault(f"{venue} has no {SECRETS_KEY_FILE}; copy it there from a data node")
 
 
 def _issue_in_copy(authority: Path, copy: Path, names: list[str], addresses: list[str]) -> None:

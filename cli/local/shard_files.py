@@ -14,6 +14,7 @@ from cli.local.cluster_files import PKI_DIR, LocalNode, PortTaken, is_cluster
 from cli.local.local_exchange import LOG_FILE
 from cli.local.ports import PORT_LAST, free_ports
 from cli.local.service_process import CONFIG_FILE
+from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
 from storage.marker import MARKER_FILE
 
@@ -111,10 +112,8 @@ def command_of(shard: LocalShard, layout: Layout) -> list[str]:
 
 def share_secrets_key(shards: list[LocalShard]) -> None:
     """Give every shard the home shard's key, so that API keys can sign requests on all."""
-    from exchange.node.backup.service_files import SECRETS_KEY
-
     home, *others = (one.data / PKI_DIR if is_cluster(one.data) else one.data for one in shards)
-    key = home / SECRETS_KEY
+    key = home / SECRETS_KEY_FILE
     if not key.exists():
         key.touch(0o600)
         key.write_text(secrets.token_hex(32) + "\n", "ascii")

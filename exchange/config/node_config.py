@@ -28,6 +28,7 @@ from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
 
 MEMBER_RATE = 10_000
 """Far above what members need, and an hour of it still fits into the memory of a node."""
+SECRETS_KEY_FILE = "secrets.key"
 
 Positive = Annotated[int, msgspec.Meta(ge=1)]
 Part = TypeVar("Part", bound=msgspec.Struct)

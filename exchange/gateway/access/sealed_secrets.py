@@ -9,10 +9,9 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
-from exchange.config.node_config import NodeConfig
+from exchange.config.node_config import SECRETS_KEY_FILE, NodeConfig
 from exchange.errors import ClientFault, OperatorFault
 
-KEY_FILE = "secrets.key"
 KEY_CHARS_MIN = 32
 NONCE_BYTES = 12
 
@@ -30,7 +29,7 @@ class SecretBox:
         cluster, given = config.cluster, config.auth.secrets_key_file
         authority = cluster.tls.ca if cluster else ""
         folder = Path(authority).parent if authority else Path(config.data_dir)
-        self.path = Path(given) if given else folder / KEY_FILE
+        self.path = Path(given) if given else folder / SECRETS_KEY_FILE
         self._may_create = cluster is None or (cluster.is_loopback and bool(authority))
         self._key = self._read() if given else None
 

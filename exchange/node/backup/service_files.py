@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import BinaryIO, Final
 from urllib.parse import unquote, urlsplit
 
-from exchange.config.node_config import NodeConfig
-from exchange.gateway.access.sealed_secrets import KEY_FILE, SecretBox
+from exchange.config.node_config import SECRETS_KEY_FILE, NodeConfig
+from exchange.gateway.access.sealed_secrets import SecretBox
 from exchange.node.backup.layout import Backup, BackupError
 from storage.durable import write_durably
 
-SERVICES, SECRETS_KEY = "services", KEY_FILE
+SERVICES = "services"
 RESTORED_CONFIG: Final = "services.toml.restored"
 """Not in force until renamed: it names the original's databases, buckets and brokers."""
 
@@ -71,7 +71,7 @@ def read_database(service: str, url: str) -> Iterator[NamedContent]:
 def restore_files(backup: Backup, root: Path, secrets_key: Path, *, is_rewound: bool) -> None:
     """Write the service files under `root`, readable by their owner only."""
     for name, stored in backup.manifest.service_files.items():
-        path = secrets_key if name == SECRETS_KEY else root / name
+        path = secrets_key if name == SECRETS_KEY_FILE else root / name
         if is_rewound and Path(name).is_relative_to(SERVICES):
             path = root / SET_ASIDE / Path(name).relative_to(SERVICES)
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
