@@ -32,10 +32,10 @@ run: $(STAMP) ## set up, start a cluster of four on loopback until Ctrl-C; ARGS=
 ##@ Check
 .PHONY: test test-slow test-day judges conformance e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint proto-check warnings
 test: $(STAMP) ## the quick tests; skips are printed with reasons
-	$(BIN)/python -m pytest -n 2 $(ARGS)
+	$(BIN)/python -m pytest -n 2 --dist worksteal $(ARGS)
 
 test-slow: $(STAMP) ## long repetitions and multi-process runs
-	$(BIN)/python -m pytest -n 2 -m slow $(ARGS)
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m slow $(ARGS)
 
 test-day: $(STAMP) ## a short trading day on two shards under chaos; it needs both cores
 	$(BIN)/python -m pytest -m long tests/e2e/test_trading_day.py $(ARGS)

@@ -34,6 +34,7 @@ def test_scenario_holds(path: Path, engine: str) -> None:
     assert outcome.text == path.read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_every_expectation_of_the_scenario_is_compared(path: Path) -> None:
     """Spoil each `<` line in turn; the run must differ at its command, and only there."""

@@ -15,6 +15,7 @@ from chaos.runs.kill9 import Summary
 from chaos.runs.report import kill9_table, percentile, write
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_a_short_run_passes_and_is_written_down(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -23,6 +23,7 @@ def run_with(fault: str, directory: Path) -> Summary:
     return run(directory, seed=SEED, kills=KILLS, tell=lambda _: None, serve=serve)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize(
     ("fault", "expected"),

@@ -128,6 +128,7 @@ def test_operators_switch_fence_and_let_in_again(data: Path) -> None:
     exctl("digest", "--diff", "n1", "dr")
 
 
+@pytest.mark.slow
 def test_a_whole_cluster_comes_back_with_everything(data: Path) -> None:
     first = up(data)
     exctl = Exctl(first.endpoint)
@@ -146,6 +147,7 @@ def test_a_whole_cluster_comes_back_with_everything(data: Path) -> None:
     assert shown["ord_status"] == "ORD_STATUS_NEW"
 
 
+@pytest.mark.slow
 def test_a_cluster_that_waits_for_an_operator_starts_and_says_so(data: Path) -> None:
     exctl = Exctl(up(data).endpoint)
     until(exctl, is_whole)
@@ -160,6 +162,7 @@ def test_a_cluster_that_waits_for_an_operator_starts_and_says_so(data: Path) -> 
     exctl("order", "submit", "--member", "alice", "ABC", "buy", "1", "99")
 
 
+@pytest.mark.slow
 def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data: Path) -> None:
     until(Exctl(up(data).endpoint), is_whole)
     exchange("down", "--data", str(data))

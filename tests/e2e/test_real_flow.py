@@ -43,6 +43,7 @@ def tape() -> Tape:
     return tape_of(PREFIX)
 
 
+@pytest.mark.slow
 def test_the_recording_is_mapped_whole(tape: Tape) -> None:
     """Every event is a command, but for fills that the engine made itself."""
     kinds = [command.kind for command in tape.commands]

@@ -115,6 +115,7 @@ async def test_an_archive_that_cannot_be_written_is_an_alarm_and_nothing_goes(
         assert await pruned(node, 1) > 1
 
 
+@pytest.mark.slow
 async def test_a_follower_that_holds_the_log_up_is_an_alarm(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

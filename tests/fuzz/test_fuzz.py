@@ -101,6 +101,7 @@ def test_steps_are_kept_in_files(tmp_path: Path) -> None:
         read_steps(tmp_path / "no")
 
 
+@pytest.mark.slow
 def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert fuzz.main(["--commands", "5000", "--first", "7"]) == 0
     assert "seeds 7 to 7" in capsys.readouterr().out

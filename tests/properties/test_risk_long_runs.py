@@ -130,6 +130,7 @@ def opened(accounts: int = 4) -> RiskDesk:
     return desk
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run", range(3))
 def test_money_is_what_the_events_tell(run: int, seed: int) -> None:
     """R8, R9.4, I9, R11.4: 1,200 commands; a restored engine runs beside the uninterrupted one.

@@ -153,6 +153,7 @@ def restarted(cluster: Cluster) -> None:
     assert cluster.run(5.0, lambda: all(v.applied == voters[0].applied for v in voters))
 
 
+@pytest.mark.slow
 def test_e3b_a_reconnect_with_heartbeats_under_way_loses_acknowledged_commands() -> None:
     """No storage fault, and links in order.
 

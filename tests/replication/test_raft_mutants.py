@@ -58,6 +58,7 @@ def let_an_emptied_voter_vote(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(RaftJournal, "set_standing", at_once)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mutant", "load", "seeds"),
     [

@@ -10,6 +10,7 @@ from chaos.sim.run import run
 SEEDS_MAX = 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(MUTANTS))
 def test_a_known_bug_is_found(name: str) -> None:
     mutant = MUTANTS[name]

@@ -33,6 +33,7 @@ def everything(path: Path) -> object:
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("environment", ["log", "index"])
 def test_every_flipped_bit_of_a_commit_id_is_detected(damaged: Path, environment: str) -> None:
     """LMDB takes the commit with the higher id: no bit of either may bring an older one back."""

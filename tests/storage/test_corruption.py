@@ -48,6 +48,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("environment", "content", "database", "key"), CASES)
 def test_a_flipped_bit_in_a_record_is_named(
     damaged: Path, environment: str, content: bytes, database: str, key: str

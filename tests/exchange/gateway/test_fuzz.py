@@ -144,6 +144,7 @@ async def test_random_messages_get_an_answer_with_a_reason(
     await _is_well(venue)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", list(_methods()), ids=lambda method: method.name)
 async def test_random_bytes_get_an_answer_with_a_reason(
     venue: Venue, method: MethodDescriptor, seed: int
