@@ -80,8 +80,16 @@ class Connection:
 
     async def pinned(self) -> Connection:
         """The connection to `shard` alone. Raises ClientError if there is none of that name."""
+        from exchange.client.shard_calls import first_answer
+
+        # Any data node has the directory, also while there is no primary. An arbiter has none.
+        async def data_node(node: AsyncClient) -> AsyncClient:
+            await node.shard_status()
+            return node
+
         async with self.client(serving_only=False) as client:
-            endpoints = (await client.shard(self.shard or "")).endpoints
+            node = await first_answer(data_node(client.redirected([at])) for at in client.endpoints)
+            endpoints = (await node.shard(self.shard or "")).endpoints
         return replace(self, endpoints=",".join(endpoints), is_pinned=True)
 
     def blocking_client(self, endpoint: str) -> Client:

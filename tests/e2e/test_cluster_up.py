@@ -84,6 +84,15 @@ def primary_of(told: dict[str, Any]) -> dict[str, Any]:
     return primary
 
 
+def test_the_shard_option_does_not_depend_on_an_arbiter_or_a_dead_node(data: Path) -> None:
+    nodes = nodes_of(until(Exctl(up(data).endpoint), is_whole))
+    endpoints = [nodes["arbiter"]["endpoint"], "127.0.0.1:1", nodes["n1"]["endpoint"]]
+
+    refused = Exctl(",".join(endpoints))("--shard", "s2", "book", "ABC", code=1)
+
+    assert "this venue has no shards" in refused.stderr
+
+
 def test_the_primary_is_killed_and_trading_goes_on(data: Path) -> None:
     started = up(data)
     exctl = Exctl(started.endpoint)

@@ -168,4 +168,5 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         for name in "m0", "m19":
             follow(f"exctl shard transfer {name} {name} USD 100 --to s2", processes)
         trade("S499")
-        assert re.search(r"m0 +S499 +2\b", run("--shard", "s2", "positions").stdout)
+        positions = run("--shard", "s2", "positions")
+        assert re.search(r"m0 +S499 +2\b", positions.stdout), positions.output
