@@ -32,6 +32,7 @@ class MarketFolds:
         self.bbo: dict[int, tuple[int, int, int, int]] = {}
         self.orders: dict[int, e.OrderState] = {}
         self._former: set[int] = set()
+        self._day_changed = False
         self.positions: Counter[tuple[int, int]] = Counter()
         self.phases: dict[int, int] = {}
 
@@ -63,7 +64,7 @@ class MarketFolds:
                     self._order(o)
                     assert not OrdStatus(o.ord_status).is_live
                 case e.TradingDayChanged():
-                    self._former.update(k for k, o in self.orders.items() if not o.leaves_qty)
+                    self._day_changed = True
                 case _:
                     pass
 
@@ -74,7 +75,13 @@ class MarketFolds:
         return [(price, *levels[price]) for price in prices]
 
     def assert_shown(self, views: Iterable[OrderView]) -> None:
-        """The last event about an order is the order; only those of former days may be missing."""
+        """The last event about an order is the order; only those of former days may be missing.
+
+        Call it after each entry. One that ends in the entry that changes the day counts as former.
+        """
+        if self._day_changed:
+            self._former.update(k for k, o in self.orders.items() if not o.leaves_qty)
+            self._day_changed = False
         shown = {view.order.order_id: view.order for view in views}
         assert shown.items() <= self.orders.items()
         assert self.orders.keys() - shown.keys() <= self._former

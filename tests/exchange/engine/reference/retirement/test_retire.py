@@ -141,6 +141,20 @@ def test_a_day_end_keeps_what_was_active_within_the_horizon(venue, recent):
     assert not any(map(venue.is_retry, (filled_late, within)))
 
 
+def test_an_order_that_ends_in_the_entry_that_changes_the_day_stays_for_one_horizon(venue):
+    resting = buy(1, "b", 10, 1000, **GTC)
+    venue.send(resting)
+    venue.later(3600)
+    day = CloseSession(0, "close", "op"), OpenSession(0, "open", "op")
+    events = venue.send(*day, sell(2, "s", 10, 1000))
+    assert {e.TradingDayChanged, e.Trade} <= set(map(type, events))
+    venue.later(299)
+    assert venue.is_retry(resting)
+    venue.later(2)
+    venue.later(1)
+    assert not venue.is_retry(resting)
+
+
 def test_only_trades_within_the_horizon_can_be_busted_the_next_day(venue):
     for name in "ab":
         venue.send(buy(1, name, 10, 1000), sell(2, name, 10, 1000))
