@@ -133,7 +133,7 @@ async def _tickers(markets: Markets, symbols: tuple[str, ...], kind: str, topic:
                     shapes.ticker_fields(market, row), letters
                 )
             if not symbols:
-                listed = {each.symbol for each in await markets.all() if shapes.is_listed(each)}
+                listed = {each.symbol for each in markets.last_seen() if shapes.is_listed(each)}
                 known = {symbol: row for symbol, row in known.items() if symbol in listed}
             yield Update(list(known.values()))
 

@@ -134,6 +134,10 @@ class Markets:
     async def all(self) -> list[Market]:
         """Every instrument, in listing order."""
         await self._ctx.sync()
+        return self.last_seen()
+
+    def last_seen(self) -> list[Market]:
+        """As `all`, without asking the primary whether the directory is current."""
         return [Market(row) for row in self._ctx.directory.instruments()]
 
     async def get(self, symbol: str, status: int = 404) -> Market:
