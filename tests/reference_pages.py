@@ -54,20 +54,26 @@ def cli_page():
 
 
 def _section(title, path, struct):
-    lines = ["", f"## {title}", "", "```", inspect.getdoc(struct), "```", ""]
-    lines += ["| Key | Default |", "|---|---|"]
+    lines = ["", f"## {title}", "", "```", inspect.getdoc(struct), "```"]
+    if struct.__struct_fields__:
+        lines += ["", "| Key | Default |", "|---|---|"]
     nested = []
     for field in msgspec.structs.fields(struct):
-        kinds = (field.type, *typing.get_args(field.type))
+        declared = field.type
+        if typing.get_origin(declared) is typing.Annotated:
+            declared = typing.get_args(declared)[0]
+        kinds = (declared, *typing.get_args(declared))
+        has_factory = field.default_factory is not msgspec.NODEFAULT
+        default = field.default_factory() if has_factory else field.default
         name = f"{path}.{field.encode_name}".lstrip(".")
         if inner := next((kind for kind in kinds if hasattr(kind, "__struct_fields__")), None):
-            name += ".NAME" * (typing.get_origin(field.type) is dict)
-            many = typing.get_origin(field.type) in {tuple, list}
+            name += ".NAME" * (typing.get_origin(declared) is dict)
+            many = typing.get_origin(declared) in {tuple, list}
             nested += _section(f"`[[{name}]]`" if many else f"`[{name}]`", name, inner)
-        elif field.default in (None, msgspec.NODEFAULT):
+        elif default in (None, msgspec.NODEFAULT):
             lines.append(f"| `{field.encode_name}` | {'required' if field.required else 'unset'} |")
         else:
-            value = json.dumps(msgspec.to_builtins(field.default))
+            value = json.dumps(msgspec.to_builtins(default))
             lines.append(f"| `{field.encode_name}` | `{value}` |")
     return lines + nested
 

@@ -30,7 +30,7 @@ class AsyncClient(
     ProductCalls,
     ConsolidatedCalls,
 ):
-    """A client of the exchange for asyncio. Arguments: see `transport.caller.Caller`.
+    """Asyncio client for the exchange. It inherits its arguments from `Caller`.
 
     Create it inside a running event loop. Any number of tasks on that loop may share it:
 

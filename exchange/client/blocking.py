@@ -64,7 +64,7 @@ class BlockingSession:
 class Client(BlockingCalls):
     """Blocking, thread-safe client for the exchange.
 
-    Arguments: see `exchange.client.transport.caller.Caller`.
+    It takes the same arguments as `AsyncClient`.
 
     with Client("127.0.0.1:7001", member="alice") as client:
         outcome = client.submit_order("ABC", "buy", 10, "101.25")

@@ -48,7 +48,7 @@ def price_units(price: Number, scale: PriceScale = DEFAULT_SCALE) -> int:
 
     Raises:
         TypeError: it is a float, bool or something else.
-        ValueError: it is no number, has more than 9 decimals or does not fit int64.
+        ValueError: it is not a number, has more than 9 decimals or does not fit int64.
     """
     if isinstance(price, str | Decimal) and not scale.is_default:
         return scale.units(price)

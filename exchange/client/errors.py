@@ -42,7 +42,7 @@ class Fault:
 
     code: name of the gRPC status, for example "UNAVAILABLE".
     reason: ErrorInfo reason; the code where there is none.
-    message: one sentence for a person.
+    message: human-readable description.
     is_of_exchange: whether it came from the exchange rather than the transport.
     retry_after_s: seconds to wait before a retry; 0 = unspecified.
     metadata: ErrorInfo metadata.
@@ -149,7 +149,7 @@ class ShardsUnconfirmedError(ClientError):
 
     Attributes:
         shards: the failure reason for each unconfirmed shard, by name.
-        answer: of the shards that carried it out; None if none had to.
+        answer: the response of the shards that applied it; None if none had to.
     """
 
     def __init__(self, shards: dict[str, str], answer: Any) -> None:

@@ -50,10 +50,10 @@ class ClusterNode(msgspec.Struct, omit_defaults=True, frozen=True, forbid_unknow
     """One node of the cluster.
 
     Attributes:
-        name: as its certificate names it.
-        kind: data = keeps the order log and may lead; dr = follows, leads only when an operator
-            promotes it; arbiter = votes in the register, keeps no log;
-            replica = follows and serves reads, never leads.
+        name: must match the node's certificate.
+        kind: a "data" node stores the order log and can become primary. A "dr" node replicates
+            it and becomes primary only when an operator promotes it. A "replica" replicates it
+            and serves reads. An "arbiter" votes on leadership and stores no order log.
         api: HOST:PORT of its public API, as clients reach it.
         peer: HOST:PORT where the other nodes reach it.
         instance: raised when a new machine takes this name (`exctl cluster replace`).
@@ -69,8 +69,8 @@ class ClusterNode(msgspec.Struct, omit_defaults=True, frozen=True, forbid_unknow
 class ClusterTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """PEM files of the links between nodes; the certificate names the node (`exctl pki init`).
 
-    A running node takes over what changes in them. `crl`: lists of the certificates that were
-    revoked, signed by the authorities of `ca`; "" = none.
+    A running node reloads the files when they change. `crl` holds certificate revocation lists
+    signed by the authorities in `ca`; "" = none.
     """
 
     cert: str
@@ -80,18 +80,19 @@ class ClusterTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ClusterTimings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """How patient the protocol is, milliseconds; safety needs none of it.
+    """Replication and failover timeouts in milliseconds. Safety does not depend on them.
 
     Attributes:
-        heartbeat_ms: how often the primary tells that it lives.
-        suspect_ms: silence after which a standby suspects the primary, and after which the primary
-            takes a member out of the in-sync set whose link broke.
-        link_down_ms: the same after its link was seen to break.
-        lease_ms: age of the newest acknowledgements up to which the primary serves reads and feeds.
-        grace_ms: no takeover before the last message that granted a lease is that old, unless the
-            link broke.
-        shrink_ms: silence after which the primary takes a member out of the in-sync set.
-        dr_lag_alarm_ms: lag of the dr node that raises an alarm, once it has lasted for a second.
+        heartbeat_ms: interval between the primary's heartbeats.
+        suspect_ms: a standby suspects the primary after this much silence. The primary also waits
+            this long before it removes a node with a broken link from the in-sync set.
+        link_down_ms: a standby suspects the primary this long after their link broke.
+        lease_ms: the primary serves reads and feeds only while its newest acknowledgements from
+            other nodes are at most this old.
+        grace_ms: a standby waits this long after granting a lease before it takes over, unless
+            the link broke.
+        shrink_ms: the primary removes a node from the in-sync set after this much silence.
+        dr_lag_alarm_ms: an alarm is raised when the DR node lags by this much for a second.
     """
 
     heartbeat_ms: Annotated[int, msgspec.Meta(ge=10, le=1_000)] = 50
@@ -104,17 +105,17 @@ class ClusterTimings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The `[cluster]` section.
+    """The cluster that this node belongs to.
 
     Attributes:
-        kind: of this node; the same as in its entry of `nodes`.
-        nodes: all of them, this one too.
-        tls: identity on the links between nodes; there are no links without.
+        kind: this node's kind, as in its entry of `nodes`.
+        nodes: all nodes, including this one.
+        tls: certificates for the links between nodes; required.
         generation: raised by `exctl dr promote`; older generations refuse to serve.
-        given_up: newest generation whose promoted node was given up for good: the others refuse
-            that node, and it stays out; 0 = none.
-        on_single_copy: what a new cluster does when one copy of the log is left; later changes are
-            made with `exctl cluster mode` and live in the register.
+        given_up: the newest generation whose promoted node was permanently abandoned. That node
+            is locked out of the cluster; 0 = none.
+        on_single_copy: a new cluster's policy when only one copy of the log is left: "spare",
+            "continue" or "pause". Change it later with `exctl cluster mode`.
         peer_listen: HOST:PORT this node listens on for its peers; "" = its own `peer`.
     """
 

@@ -39,11 +39,11 @@ Part = TypeVar("Part", bound=msgspec.Struct)
 
 
 class AuthConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Who may call.
+    """Client authentication.
 
-    `open`: callers name their member in metadata and are believed; loopback only. `token`: bearer
-    tokens from `token_file`. With `tls.client_ca_file` a client certificate names its principal.
-    API keys work in every mode.
+    In mode `open`, callers state their member in gRPC metadata without proof, so it is allowed on
+    loopback only. Mode `token` checks bearer tokens against `token_file`. With
+    `tls.client_ca_file`, a client certificate identifies the caller. API keys work in every mode.
 
     Attributes:
         secrets_key_file: encrypts API secrets; the same on all data nodes. Default: `secrets.key`
@@ -56,13 +56,13 @@ class AuthConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class TlsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """PEM files of the server; empty = no TLS, which only loopback allows.
+    """The server's PEM files. Without them TLS is off, which is allowed on loopback only.
 
-    A running node takes over what changes in them.
+    A running node reloads the files when they change.
 
     Attributes:
-        client_ca_file: authorities of the certificates that clients must show; "" = none.
-        client_crl_file: lists of those that were revoked, signed by these authorities; "" = none.
+        client_ca_file: require client certificates signed by these authorities; "" = none.
+        client_crl_file: certificate revocation lists signed by those authorities; "" = none.
     """
 
     certificate_file: str = ""
@@ -72,26 +72,28 @@ class TlsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Bounds; what happens at each stands beside it.
+    """Size, concurrency and rate limits of a node.
 
     Attributes:
-        entry_commands, entry_bytes: of one log entry; the next one takes the rest.
-        pending_commands, pending_bytes: admitted, not answered; then RESOURCE_EXHAUSTED.
-        message_bytes: of one gRPC message; larger ones are refused by the transport.
-        session_commands: commands in one OrderSession message; then INVALID_ARGUMENT.
-        deadline_s_max: a unary call without or with a longer deadline gets this one.
-        disk_reserve_bytes: below this much free disk only what lowers risk is admitted.
+        entry_commands, entry_bytes: maximum size of a log entry. The rest goes into the next.
+        pending_commands, pending_bytes: maximum of admitted but unanswered commands. Further ones
+            get RESOURCE_EXHAUSTED.
+        message_bytes: maximum size of a gRPC message. The transport refuses larger ones.
+        session_commands: maximum commands per OrderSession message. More get INVALID_ARGUMENT.
+        deadline_s_max: the default and maximum deadline of a unary call.
+        disk_reserve_bytes: with less free disk, only commands that reduce risk are admitted.
         memory_bytes: memory that this node may use, besides any cgroup limit or rlimit; 0 = the
             machine's. An alarm is raised at 80 %, and new orders are refused at 90 %.
-        calls: calls and streams that are open; then RESOURCE_EXHAUSTED, but not for operators.
-        caller_calls: those of one member, or of one host that names nobody.
-        connection_calls: those of one connection, where `auth.mode` is token and clients show no
-            certificates; further ones wait in the client, or are reset.
-        stranger_rate: calls a second of all who show no valid credentials; further ones wait for
-            their turn. 0 = any number.
-        member_rate: commands a second of one member, cancels too; then RESOURCE_EXHAUSTED. 0 = any
-            number. Not given: 10,000; any number where callers are believed, as each may then take
-            as many names as it wants.
+        calls: maximum open calls and streams. Further ones get RESOURCE_EXHAUSTED, except those
+            of operators.
+        caller_calls: the same limit per member, or per host for anonymous callers.
+        connection_calls: the same limit per connection, in token mode without client
+            certificates. Further calls wait in the client, or are reset.
+        stranger_rate: calls per second of all unauthenticated clients together. Further calls
+            are queued; 0 = unlimited.
+        member_rate: commands per second of one member, including cancels. Further ones get
+            RESOURCE_EXHAUSTED; 0 = unlimited. The default is 10,000, or unlimited without
+            authentication, where a caller can use any member's name.
     """
 
     entry_commands: Positive = 4096
@@ -111,12 +113,15 @@ class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """When state is stored by itself (`node/market/snapshot_pace.py`).
+    """Automatic snapshots of the engine's state.
+
+    A node takes one when that shortens recovery, and at the end of a busy trading day. With
+    `[retention]`, it takes one at every day end.
 
     Attributes:
-        every_commands: after so many; 0 = after a busy trading day, with `[retention]` after each,
-            and where it shortens the next start. The reference engine takes them after a million.
-        keep: so many of the newest stay.
+        every_commands: take one after this many commands, or less often if snapshots are large.
+            0 = no fixed number, or a million for the reference engine.
+        keep: how many of the newest snapshots are kept.
     """
 
     every_commands: Annotated[int, msgspec.Meta(ge=0)] = 0
@@ -126,13 +131,12 @@ class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """How much of the log a node keeps; 0 = all of it. Either limit removes the oldest entries.
 
-    What goes is written to DATA/archive first, and covered by the oldest snapshot that is kept
-    (`snapshots.keep`); events go with the entries that gave them.
+    An entry is pruned, with its events, only after it has been written to DATA/archive and the
+    oldest retained snapshot (`snapshots.keep`) covers it.
 
     Attributes:
-        days: entries of a day (UTC) go so many days later, by the time of the newest entry.
-        bytes: that log and events take in the database; snapshots and archive come on top, and what
-            no snapshot covers stays.
+        days: prune a UTC day's entries this many days later, by the time of the newest entry.
+        bytes: maximum size of the log and events in the database, without snapshots and archive.
         consumer_events: events beyond these limits that are kept for a registered consumer that
             has not stored them. An alarm is raised when it lags by half as many.
         archive_bytes: the oldest files of the local archive are deleted beyond this; 0 = never.
@@ -192,7 +196,7 @@ class OuchConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         listen: HOST:PORT; "" = off. "auto" = loopback, 200 above the API's port or any free one.
         cancel_on_disconnect: cancel the orders of a connection when it ends, also by failover.
         inline_commit: an idle single node writes and matches on the thread that read the order.
-        connections: most sessions; as many again may be waiting to log in.
+        connections: maximum number of sessions; as many again may be waiting to log in.
         strict: reject a request with a field that cannot be applied, instead of ignoring it.
         day_events: send System Events. This and `strict` apply from a login's next session.
     """
@@ -232,7 +236,7 @@ def parse_cores(text: str) -> set[int]:
 
 
 class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Faults on purpose, for tests; refused unless everything is on the loopback.
+    """Fault injection for tests. It is refused unless all addresses are on loopback.
 
     clock_offset_file: a file whose decimal number of nanoseconds is added to the wall clock that
         stamps entries, read anew for every entry; "" or an absent file = the true time.
@@ -245,20 +249,20 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One node.
 
     Attributes:
-        data_dir: where the log and everything else is; made if it is not there.
+        data_dir: the directory of the log, events and snapshots; created if missing.
         listen: HOST:PORT of the public API; port 0 = any free one.
-        cluster_id: must match the data directory; "" = whatever is there, or a new one.
+        cluster_id: must match the data directory; "" = use the stored id, or generate one.
         engine: "auto" (the native engine where it is built), "reference" or "native".
-        codec: of order sessions: "auto" (the native codec where it is built), "python" or "native".
-        durability: "sync": an acknowledged entry survives power loss. "metasync_off" of older
-            configurations is taken as that, with a warning.
-        log_map_bytes: most that the file of the log may grow to; not given = what the disk has.
+        codec: the order session codec: "auto" (native where it is built), "python" or "native".
+        durability: with "sync", an acknowledged entry survives power loss. The obsolete value
+            "metasync_off" is treated as "sync", with a warning.
+        log_map_bytes: maximum size of the log file; by default only the disk limits it.
         index_map_bytes: the same for events and snapshots.
         reflection: whether gRPC reflection lists the services.
         metrics_listen: HOST:PORT of /metrics and /healthz; "" = none. Beyond loopback it needs
             `tls.client_ca_file`.
-        expected_services: reported as absent while no process runs them, as consumers are.
-        cluster: who else belongs to it; None = one node with a register of one (`--single`).
+        expected_services: services to report as absent while no process runs them.
+        cluster: the cluster's nodes. Without it the node runs alone, as with `--single`.
     """
 
     data_dir: str

@@ -97,7 +97,7 @@ class PriceScale(NamedTuple):
         return decimal_text(units - self.offset, self.decimals)
 
     def decimal(self, units: int) -> Decimal:
-        """As `text`, as a Decimal."""
+        """Convert price units to the displayed price, as a Decimal."""
         return Decimal(self.text(units))
 
 

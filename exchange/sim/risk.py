@@ -42,7 +42,7 @@ class RiskControls:
         scenarios: Iterable[a.Number] = (),
         valid: a.Duration = "1m",
     ) -> Result:
-        """Supply prices that count for the time `valid`. Without any, remove them."""
+        """Supply mark and index prices for the duration `valid`. Without any, remove them."""
         instrument_id, _, units = self._log.directory.listing(symbol)
         row = SuppliedMark(
             instrument_id,

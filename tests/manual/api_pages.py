@@ -5,10 +5,14 @@ from __future__ import annotations
 import importlib
 import inspect
 import re
+from functools import cache
 from itertools import groupby
 
 from google.protobuf import descriptor_pb2
 
+from exchange.client import AsyncClient
+from exchange.client.shards.routing import ShardRouting
+from exchange.client.transport.caller import Caller
 from exchange.codegen.__main__ import compile_descriptors
 from exchange.rpc.catalogue import rpc_named
 from exchange.services.web.app import declare
@@ -18,6 +22,9 @@ from tests.tidy_source import ROOT
 PACKAGES = ("exchange.client", "exchange.sim", "exchange.backtest")
 MESSAGES, ENUMS, SERVICES, MEMBERS, NESTED, NESTED_ENUMS = 4, 5, 6, 2, 3, 4  # of descriptor.proto
 FIELD = descriptor_pb2.FieldDescriptorProto
+# Members of AsyncClient that lack an underscore only because other modules of the product use them.
+INTERNAL = {*vars(Caller), *vars(ShardRouting)} - {"close"}
+INTERNAL |= {"credit_funds", "open_shared", "outbox", "pinned", "transfer_call"}
 
 
 def _prose(text):
@@ -46,18 +53,21 @@ def python_page():
             one = getattr(package, name)
             if inspect.isfunction(one) or inspect.isclass(one):
                 lines += _entry("###", name, one)
-            for key, member in _members(one):
-                if name != "Client" or not hasattr(package.AsyncClient, key):
+            for key, member in _members(one, package):
+                if name != "Client" or not hasattr(AsyncClient, key):
                     lines += _entry("####", f"{name}.{key}", member)
     guide = "The blocking `Client` has the [calls](../trading/python-client.md) of `AsyncClient`."
     return _page("Python reference", guide, lines)
 
 
-def _members(owner):
-    found = {}
+def _members(owner, package):
+    """Public methods and properties, except those of a base class that has its own entry."""
+    found, hidden = {}, INTERNAL if owner is AsyncClient else set()
     for base in reversed(owner.__mro__) if inspect.isclass(owner) else ():
-        if base.__module__.startswith("exchange."):
-            found |= {key: getattr(owner, key) for key in vars(base) if not key.startswith("_")}
+        has_entry = base is not owner and getattr(package, base.__name__, None) is base
+        if base.__module__.startswith("exchange.") and not has_entry:
+            keys = vars(base).keys() - hidden
+            found |= {key: getattr(owner, key) for key in keys if not key.startswith("_")}
     return [(k, v) for k, v in sorted(found.items()) if callable(v) or isinstance(v, property)]
 
 
@@ -66,19 +76,26 @@ def _entry(level, name, one):
     call = name.rpartition(".")[2]
     fields = getattr(one, "__struct_fields__", getattr(one, "_fields", None))
     if isinstance(fields, tuple):
-        call += f"({', '.join(fields)})"
+        call += f"({', '.join(key for key in fields if not key.startswith('_'))})"
     elif inspect.isroutine(one) or inspect.isfunction(one.__init__):
         given = inspect.signature(one.__init__ if inspect.isclass(one) else one).parameters
         plain = [x.replace(annotation=x.empty) for key, x in given.items() if key != "self"]
         call += re.sub(r"<([\w.]+)[^>]*>", r"\1", str(inspect.Signature(plain)))
     summary, _, rest = (inspect.getdoc(one) or "").partition("\n\n")
+    if one is AsyncClient:
+        rest += "\n\n" + inspect.getdoc(Caller).partition("\n\n")[2]
+    elif inspect.isclass(one) and issubclass(one, Exception):
+        bases = " and ".join(f"`{base.__name__}`" for base in one.__bases__)
+        summary += f" Subclass of {bases}."
     call = "await " * inspect.iscoroutinefunction(one) + call
     details = ["", "```text", rest, "```"] if rest else []
     return ["", f"{level} {name}", "", f"`{call}`", "", _prose(summary), *details]
 
 
-def grpc_page():
-    services, types = [], []
+@cache
+def _proto_files():
+    """Each file of the API, with its comments by source path."""
+    files = []
     for file in descriptor_pb2.FileDescriptorSet.FromString(compile_descriptors(ROOT)).file:
         if not file.name.startswith("exchange/") or file.name.endswith("/options.proto"):
             continue
@@ -86,6 +103,24 @@ def grpc_page():
             tuple(at.path): _prose(at.leading_comments + at.trailing_comments)
             for at in file.source_code_info.location
         }
+        files.append((file, notes))
+    return files
+
+
+@cache
+def _purposes():
+    """The comment of each RPC, by SERVICE.RPC."""
+    return {
+        f"{service.name}.{rpc.name}": notes[SERVICES, at, MEMBERS, number]
+        for file, notes in _proto_files()
+        for at, service in enumerate(file.service)
+        for number, rpc in enumerate(service.method)
+    }
+
+
+def grpc_page():
+    services, types = [], []
+    for file, notes in _proto_files():
         for at, service in enumerate(file.service):
             rows = (
                 (
@@ -170,8 +205,11 @@ def _operation(operation):
     given = [(x["name"], x["in"], x["schema"], x.get("required")) for x in operation["parameters"]]
     given += [(k, "body", v, k in body["required"]) for k, v in body.get("properties", {}).items()]
     rows = ((f"`{k}`", place, _shape(v), "yes" if must else "") for k, place, v, must in given)
+    text = _prose(f"{operation['summary']} {operation['description']}")
+    if rpc := re.match(r"The gRPC method (\w+\.\w+)", text):
+        text = f"{_purposes()[rpc[1]]} It calls the gRPC method `{rpc[1]}`{text[rpc.end() :]}"
     return [
-        _prose(f"{operation['summary']} {operation['description']}"),
+        text,
         f"Permission: `{operation['x-permission'].lower()}`.",
         f"Answer: {_shape(answer) if answer else 'a file'}.",
         *_table(("Field", "In", "Type", "Required"), rows),

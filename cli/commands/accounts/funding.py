@@ -42,7 +42,7 @@ LISTED = (
 @click.option("--withdrawal-fee", type=NUMBER, help="Taken from each withdrawal.")
 @click.option("--withdrawal-min", type=NUMBER, help="The smallest withdrawal.")
 @click.option("--daily-limit", type=NUMBER, help="Per account in 24 hours; 0 = no limit.")
-@click.option("--auto-limit", type=NUMBER, help="The same without review; 0 = review all.")
+@click.option("--auto-limit", type=NUMBER, help="Daily amount without review; 0 = review all.")
 @click.option("--allow-list-only/--any-address", default=None, help="For signed-in users.")
 @click.option("--address-delay-hours", type=click.IntRange(0), help="Until a new address works.")
 @click.option("--deposits-paused/--deposits-open", default=None, help="Stop or resume deposits.")

@@ -26,7 +26,7 @@ member.add_command(import_members)
 def add(app: App, name: str, lei: str, request_id: str | None) -> None:
     """Add a member with one account of the same name.
 
-    The account can trade any amount until `exctl limits set` gives it a type or limits.
+    The account has no limits until `exctl limits set`, unless `exctl account require-cash` is on.
 
     \b
     Example:

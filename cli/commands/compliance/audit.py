@@ -54,7 +54,7 @@ since_option = click.option("--since", type=IN, help="An earlier head, receipt o
 @click.option("--trade", "trade_id", type=ID, help="Only this trade.")
 @click.option("--kind", "kinds", multiple=True, help="Such as trade, login or clock; repeatable.")
 @click.option("--principal", metavar="NAME", help="Only what this user or operator did.")
-@click.option("--lost", "include_lost", is_flag=True, help="Also events that a fork took back.")
+@click.option("--lost", "include_lost", is_flag=True, help="Include events lost in a recovery.")
 @filter_options
 @limit_option
 @click.option("--all", "everything", is_flag=True, help="Stream every match as JSON lines.")

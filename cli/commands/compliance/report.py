@@ -57,7 +57,7 @@ _add("orders", "MiFID order records as auth.113 XML.", "--out orders.xml", filte
 _add("lifecycle", "CAT-style order lifecycles as JSON lines.", "--member alice", filter_options)
 _add(
     "execution-quality",
-    "Statistics after Rule 605 as CSV.",
+    "Rule 605 statistics as CSV.",
     "--from -30d",
     filter_options,
     _profile("has the categories and horizons of 2024"),
@@ -67,7 +67,7 @@ _add(
     "Order-to-trade ratios as CSV.",
     "--threshold 100",
     filter_options,
-    click.option("--threshold", type=NUMBER, help="Least ratio by count."),
+    click.option("--threshold", type=NUMBER, help="Minimum ratio by count."),
     _profile("counts executed orders per session, after RTS 9"),
 )
 _add(
@@ -76,6 +76,6 @@ _add(
     "--symbol ABC --threshold 10000",
     only_symbol,
     only_member,
-    click.option("--threshold", type=NUMBER, help="Least quantity; default: 5% of open interest."),
+    click.option("--threshold", type=NUMBER, help="Minimum size; default: 5% of open interest."),
 )
 _add("away-fills", "Fills at outside venues as CSV.", "--from -1d", filter_options)

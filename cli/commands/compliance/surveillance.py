@@ -222,7 +222,7 @@ def backtest(
     type=Whole(10, 1_000_000),
     default=1000,
     show_default=True,
-    help="Of so many active minutes of owners in this history, one would raise an alert.",
+    help="Target alert rate: one in this many active minutes of owners in this history.",
 )
 @thresholds_option
 @from_option

@@ -40,7 +40,7 @@ store_option = click.option(
 from_option = click.option("--from", "start", type=PAST, help="Start of the period.")
 to_option = click.option("--to", "end", type=PAST, help="End of the period, exclusive.")
 symbol_option = click.option("--symbol", "symbols", multiple=True, help="Only this; repeatable.")
-interval_option = click.option("--interval", default="1m", show_default=True, help="Of candles.")
+interval_option = click.option("--interval", default="1m", show_default=True, help="Candle length.")
 OUT = click.Path(dir_okay=False, path_type=Path)
 
 
@@ -193,7 +193,7 @@ def export_table(
 @store_option
 @with_app
 def query(app: App, /, sql: str, out: Path | None, store: str | None, **filters: Any) -> None:
-    """Run DuckDB SQL over orders, trades, quotes, candles, adjustments and adjusted_trades.
+    """Run DuckDB SQL over the tables that `history export` offers.
 
     --from and --to limit the files that are fetched.
 
@@ -253,7 +253,7 @@ def _speed(text: str) -> float:
 @to_option
 @click.option("--speed", type=_speed, default="1", metavar="FACTOR|max", help="1 = as it happened.")
 @click.option("--port", type=Whole(0, 65535), default=0, help="Loopback port; default: a free one.")
-@click.option("--wait-for", type=Whole(0), default=0, help="Start once so many streams are open.")
+@click.option("--wait-for", type=Whole(0), default=0, help="Wait for this many open streams.")
 @store_option
 @with_app
 def replay(

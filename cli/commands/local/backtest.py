@@ -45,7 +45,7 @@ STEPS = 1000
 @click.option("--maker-ppm", type=int, default=0, help="Fee in millionths; negative is a rebate.")
 @click.option("--taker-ppm", type=int, default=0, help="Fee in millionths.")
 @click.option("--agents", default="", help="Background traders: noise=10,value=2,momentum,maker.")
-@click.option("--seed", type=int, default=1, show_default=True, help="Of agents and latencies.")
+@click.option("--seed", type=int, default=1, show_default=True, help="Seeds agents and latencies.")
 def backtest_command(
     source: str,
     data: tuple[Path, ...],

@@ -32,8 +32,8 @@ def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
     callback=_rates,
     help="Orders a second, with commas.",
 )
-@click.option("--duration", type=Seconds(0.1, 600), default="3s", help="Of each rate. Default: 3s.")
-@click.option("--price", type=NUMBER, help="Of the orders. Default: the lowest in the static band.")
+@click.option("--duration", type=Seconds(0.1, 600), default="3s", help="Time per rate; default 3s.")
+@click.option("--price", type=NUMBER, help="Order price. Default: the lowest in the static band.")
 @click.option(
     "--plot",
     "path",
@@ -53,12 +53,12 @@ def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="File with a KEY:SECRET on each line, for the sessions in turn. Default: the caller's.",
 )
-@click.option("--address", metavar="HOST:PORT", help="Of the gateway. Default: the registered one.")
-@click.option("--comp-id", default="LOCKSTEP", help="Of the FIX gateway.")
+@click.option("--address", metavar="HOST:PORT", help="The gateway. Default: the registered one.")
+@click.option("--comp-id", default="LOCKSTEP", help="The FIX gateway's CompID.")
 @click.option(
     "--sustain",
     type=Seconds(0.1, 600),
-    help="Then find the highest of the rates that holds for so long, such as 30s.",
+    help="Then find the highest of the rates that holds this long, such as 30s.",
 )
 @yes_option
 @with_app

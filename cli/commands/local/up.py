@@ -41,18 +41,18 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option(
     "--shards",
     type=Whole(1, SHARDS_MAX),
-    help="Split the symbols over so many clusters, 10 ports apart. A restart keeps the number.",
+    help="Split the symbols over this many clusters, 10 ports apart. A restart keeps the number.",
 )
 @click.option("--auth", is_flag=True, help="Require credentials from now on, and invite an admin.")
 @click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Seed of --demo.")
 @click.option("--replay", type=SOURCE, multiple=True, help="Fill the books from recorded data.")
-@click.option("--follow", type=SOURCE, help="Fill them from the feeds of this services.toml.")
+@click.option("--follow", type=SOURCE, help="Fill the books from this services.toml's feeds.")
 @click.option("--symbol", multiple=True, help="Replay or follow only this one; repeatable.")
-@click.option("--speed", type=click.FloatRange(0.001, 1e6), help="Of --replay; default 1.")
+@click.option("--speed", type=click.FloatRange(0.001, 1e6), help="Replay speed; default 1.")
 @click.option("--tick", type=NUMBER, help="Price step of the instruments of a paper venue.")
-@click.option("--lot", type=NUMBER, help="Their quantity step.")
+@click.option("--lot", type=NUMBER, help="Quantity step of a paper venue.")
 @click.option("--no-demo-setup", is_flag=True, help="Leave a new exchange empty.")
 @click.option("--no-services", is_flag=True, help="Start only the nodes.")
 @click.option("--detached-log", type=click.Path(path_type=Path), hidden=True)

@@ -21,10 +21,10 @@ marks = noun("marks", "Supply and show the prices that positions are valued at."
 @marks.command("set", cls=Verb)
 @click.argument("symbol")
 @click.option("--mark", type=NUMBER, help="Replaces the mark from trades and quotes.")
-@click.option("--index", type=NUMBER, help="The price that --trigger index watches.")
+@click.option("--index", type=NUMBER, help="Index price, for perpetuals and stops.")
 @click.option("--scenarios", metavar="P1,...,P10", help="An option's prices for portfolio margin.")
 @click.option(
-    "--valid", "valid_ns", type=LENGTH, default="1m", show_default=True, help="How long they count."
+    "--valid", "valid_ns", type=LENGTH, default="1m", show_default=True, help="Validity period."
 )
 @click.option("--clear", is_flag=True, help="Remove the supplied prices.")
 @request_id_option

@@ -62,7 +62,7 @@ def _tiers(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -
 @click.option("--default-leverage", type=LEVERAGE, help="Of accounts that choose none.")
 @click.option("--funding-interval", "funding_interval_ns", type=LENGTH, help="Such as 8h.")
 @click.option("--interest-rate", type=NUMBER, help="Funding rate while the premium is near it.")
-@click.option("--interest-clamp", type=NUMBER, help="How near that is.")
+@click.option("--interest-clamp", type=NUMBER, help="Largest gap between funding and premium.")
 @click.option("--funding-cap", type=NUMBER, help="Largest funding rate per interval.")
 @click.option("--impact-notional", type=NUMBER, help="Order value that measures the premium.")
 @click.option("--basis-window", "basis_window_ns", type=LENGTH, help="Smoothing of the mark.")

@@ -163,11 +163,11 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
 @click.option("--yes", is_flag=True, help="Confirm without asking.")
 @with_app
 def upgrade(app: App, data: Path, yes: bool) -> None:
-    """Migrate a stopped node's data directory to the current rules version.
+    """Migrate a stopped node's data directory from a rules version older than 8.
 
-    Members, orders, positions and money stay as they are. The newest snapshot must be of the last
-    entry: with the program that wrote the log, and nobody trading, `exctl snapshot create` on the
-    node, then stop it. Its entries go to DATA/archive. All nodes of a cluster need it.
+    For later versions, use `exctl cluster upgrade`. The log must end with a snapshot: on the old
+    build, stop trading, run `exctl snapshot create` and stop the node. Do this for every node.
+    Members, orders, positions and money are kept, and the old log moves to DATA/archive.
 
     \b
     Examples:

@@ -64,7 +64,10 @@ order_id_option = click.option(
 @member_option
 @cl_ord_id_option
 @click.option(
-    "--tif", default="DAY", show_default=True, help="Time in force: DAY, GTC, IOC, FOK, GTD."
+    "--tif",
+    default="DAY",
+    show_default=True,
+    help="Time in force: DAY, GTC, IOC, FOK, GTD, AT_THE_OPENING or AT_THE_CLOSE.",
 )
 @click.option("--account", default="", help="Account; the member's first if none is given.")
 @click.option("--route", is_flag=True, help="Also trade at outside venues; see `exctl algo`.")

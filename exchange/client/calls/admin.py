@@ -48,7 +48,7 @@ def instrument(
 
     Args:
         symbol: 1 to 32 of A-Z 0-9 . _ - / : & or a space-padded 21-character option symbol.
-        asset_class: or its name.
+        asset_class: an AssetClass or its name, such as "equity".
         currency: quote currency, 1 to 16 of A-Z 0-9.
         mic: market identifier code, 4 of A-Z 0-9.
         tick_size: smallest price step; int = units of 1e-9, str or Decimal = quote currency.
@@ -67,7 +67,7 @@ def instrument(
         terms: spot pair, tick table, expiry, option and bond terms and so on.
 
     Raises:
-        TypeError, ValueError: a price is no number, or there is no such asset class.
+        TypeError, ValueError: a price is not a number, or there is no such asset class.
     """
     check_number(tick_size, "price")
     raw = PriceScale(PRICE_DECIMALS if price_decimals is None else price_decimals)

@@ -51,27 +51,27 @@ class OrderCalls(PlainCalls):
 
         Args:
             symbol: instrument.
-            side: or "buy", "sell".
+            side: a Side, "buy" or "sell".
             qty: int = smallest units; str or Decimal = as the instrument shows quantities.
             price: limit; int = units of 1e-9, str or Decimal = quote currency; None or "market"
                 = a market order.
             cl_ord_id: idempotency key, 1 to 36 printable ASCII characters; None = a fresh UUID.
-            tif: or its name.
+            tif: time in force, such as "day", "gtc" or "ioc".
             account: "" = the member's first account.
             post_only: shorthand for the flag.
             flags: sum of OrderFlag.
             stp_mode: None = the instrument's default.
             expire_ns: for GTD, nanoseconds since the Unix epoch; 0 = none.
-            ord_type: or its name; None = LIMIT with a price, MARKET without.
-            book: or its name; None = the lit book. A dark order without a price takes any midpoint.
+            ord_type: such as "stop"; None = LIMIT with a price, MARKET without.
+            book: "dark", or None for the lit book. A dark order without a price takes any midpoint.
             terms: stop, trail, peg, tranche and so on.
             scale: of the instrument. None = looked up, unless a price is an int: that means units
                 of 1e-9, which an instrument with another scale rejects.
 
         Raises:
             OutcomeUnknownError: sent, not answered in time; repeat with the same cl_ord_id.
-            ClientError: not admitted (errors.py).
-            TypeError: a float. ValueError: no number, side, order type, peg or time in force.
+            ClientError: the order was not admitted.
+            TypeError, ValueError: an argument is a float, or is not a valid number or enum name.
         """
         decimals = await self.qty_decimals(symbol) if terms and terms.needs_scale() else 0
         units = await self._base_units(symbol, qty)

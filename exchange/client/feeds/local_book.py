@@ -13,7 +13,7 @@ from exchange.model.enums import Phase, Side
 
 
 class Level(NamedTuple):
-    """One price: 1e-9 quote units, displayed smallest units, displayed orders."""
+    """A price level: its price and visible quantity in API units, and its number of orders."""
 
     price: int
     qty: int

@@ -49,25 +49,25 @@ def new_order(
 
     Args:
         symbol: instrument.
-        side: or "buy", "sell".
+        side: a Side, "buy" or "sell".
         qty: total, smallest units.
         price: limit; int = units of 1e-9, str or Decimal = quote currency; None or "market" = a
             market order.
         cl_ord_id: None = a fresh one.
-        tif: or its name.
+        tif: time in force, such as "day", "gtc" or "ioc".
         account: "" = the member's first account.
         post_only: shorthand for the flag.
         flags: sum of OrderFlag.
         stp_mode: None = the instrument's default.
         expire_ns: for GTD, nanoseconds since the Unix epoch; 0 = none.
-        ord_type: or its name; None = LIMIT with a price, MARKET without.
-        book: or its name; None = the lit book.
+        ord_type: such as "stop"; None = LIMIT with a price, MARKET without.
+        book: "dark", or None for the lit book.
         terms: stop, trail, peg and so on (`Terms.order_terms`).
         scale: of the instrument (`price_scale`); one with its own scale rejects the default.
 
     Raises:
-        TypeError: a float.
-        ValueError: no number, side, order type, book or time in force.
+        TypeError: a number was given as a float.
+        ValueError: an invalid number, side, order type, book or time in force.
     """
     is_market = price is None or (isinstance(price, str) and price.lower() == MARKET)
     plain_type = OrdType.MARKET if is_market else OrdType.LIMIT

@@ -18,8 +18,8 @@ class OrderOutcome:
 
     cl_ord_id: id of the command.
     reports: of the member's own orders, in order; acknowledgement or reject first, never empty.
-    header: where and as of when the exchange answered.
-    attempts: how often the command was sent, 1 where the first answer came.
+    header: the answering node and its log position.
+    attempts: how often the command was sent; 1 = no retry.
     omitted_count: reports beyond 4,096, which only `executions` has; the last one here is then
         the newest of the command's own order.
     """
@@ -75,7 +75,7 @@ class MassCancelOutcome:
     cl_ord_id: id of the command.
     report: its acknowledgement.
     reports: one per canceled order, of the first 4,096.
-    header: where and as of when the exchange answered.
+    header: the answering node and its log position.
     attempts: how often the command was sent.
     omitted_count: reports beyond that, which only `executions` has; `report` counts all orders.
     """

@@ -92,7 +92,7 @@ class Caller:
             shards of one venue.
         member: member to trade as, in auth mode `open`.
         operator: operator to act as, in auth mode `open`.
-        token: bearer token, where the exchange wants one.
+        token: a bearer token, or an API key as KEY:SECRET.
         tls: None = without TLS.
         timeout: seconds for a call, including retries.
         serving_only: use only nodes whose health says that they serve orders.

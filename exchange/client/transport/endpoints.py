@@ -47,7 +47,7 @@ class Tls:
     """PEM-encoded TLS credentials.
 
     root_certificates: trusted CA certificates; None = the system's.
-    private_key, certificate_chain: of this client, where the exchange wants certificates; both
+    private_key, certificate_chain: of this client, for mutual TLS. Give both
         or none, else ValueError.
     """
 

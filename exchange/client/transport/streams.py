@@ -136,7 +136,7 @@ class ResumingStream(Generic[Item]):
     exit. `aclose` also ends it, and stops another task's iteration. Reads are cancellation-safe:
     after a timeout, the next read continues without losing an item.
 
-    Raises as `messages_of`.
+    Reading raises ClientError if the stream cannot be resumed.
 
     Attributes:
         next_seq: the `start_seq` to resume from; all earlier items were delivered.

@@ -13,7 +13,7 @@ class Recipient(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Where a member's confirmations and margin calls go.
 
     Attributes:
-        member: whose notices.
+        member: the member that the notices are about.
         email: one address.
         webhook: an https URL.
         secret_file: holds the key that signs the webhooks.

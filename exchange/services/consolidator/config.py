@@ -80,7 +80,7 @@ class IndexConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         min_sources: with fewer usable sources there is no index.
         max_deviation_bp: midpoints that are further apart disagree.
         max_spread_bp: a source with a wider spread is left out.
-        max_unchanged_s: so is one whose book has not changed for this long.
+        max_unchanged_s: a source whose book has not changed for this long is left out.
         supply: what the engine gets: nothing, the index price, or that and the mark.
         max_jump_bp: an index this far from the engine's mark is not supplied.
         band_step_bp: the reference price, and so the static band, follows the index in steps of

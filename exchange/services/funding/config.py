@@ -27,7 +27,7 @@ class CustodianConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The `[funding]` table.
+    """Deposits, withdrawals and the proof of liabilities.
 
     Attributes:
         database: SQLAlchemy URL; "" = SQLite in the data directory.

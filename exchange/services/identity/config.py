@@ -47,8 +47,8 @@ class AmlConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         thresholds: the reporting threshold of each asset. Other assets are not monitored.
         window_hours: how far back both rules look.
-        structuring_deposits: this many deposits below the threshold that together reach it.
-        in_and_out_percent: withdrawing this share of deposits that reach the threshold.
+        structuring_deposits: alert when this many smaller deposits together reach the threshold.
+        in_and_out_percent: alert when deposits reach the threshold and this share is withdrawn.
         ignore_operators: whose bookings are not customer transfers, such as dividends.
     """
 
@@ -77,7 +77,7 @@ class SignUpConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The `[identity]` table.
+    """Sign-in, customer accounts, notices and KYC.
 
     Attributes:
         database: SQLAlchemy URL; "" = SQLite in the data directory.

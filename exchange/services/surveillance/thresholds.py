@@ -33,11 +33,11 @@ class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     Attributes:
         disabled: patterns that raise no alerts.
-        cooldown_s: least time between alerts of one pattern, owner and instrument.
+        cooldown_s: minimum time between alerts of one pattern, owner and instrument.
         episode_gap_s: findings closer together than this are one episode, with one alert a day.
         underlyings: symbol patterns of futures and the like, each with the symbol that it follows.
-            Options know theirs.
-        bait_size: least total of the orders that a spoofer shows.
+            Options use the underlying in their terms.
+        bait_size: minimum total of the orders that a spoofer shows.
         bait_ratio: the same, as a multiple of the orders on the side that trades.
         bait_share: the same, as a share of the owner's recent order volume.
         bait_distance_bp: how far behind the best price they may be.
@@ -45,29 +45,29 @@ class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         bait_cancel_s: how soon after it, or after the previous one, each is canceled.
         layering_levels: from this many prices on, spoofing is layering.
         resting_s: how long layers that evade the market must stand to raise an alert.
-        wash_trades: least trades of an owner with itself.
-        wash_size: or else their least total.
-        wash_share: their least share of the account's volume; also applies to rings.
+        wash_trades: minimum number of trades of an owner with itself.
+        wash_size: minimum total size of those trades, if there are fewer.
+        wash_share: their minimum share of the account's volume; also applies to rings.
         wash_same_member: whether a member's accounts have one owner unless listed otherwise.
         ring_laps: how often a quantity must go round a ring.
-        front_size: least client order.
+        front_size: minimum size of the client order in front-running.
         front_window_s: how long before it the member's own trades count.
         close_window_s: the end of continuous trading that is examined.
-        close_share: least share of its volume, or of the closing auction's.
-        close_move_bp: least price move in it.
-        stuffing_cancels: least cancels and replaces in a second.
+        close_share: minimum share of its volume, or of the closing auction's.
+        close_move_bp: minimum price move in it.
+        stuffing_cancels: minimum number of cancels and replaces in a second.
         stuffing_ratio: the same, as a multiple of the owner's usual rate.
-        ignition_orders: least aggressive orders in a run.
+        ignition_orders: minimum number of aggressive orders in a run.
         ignition_run_s: longest run.
-        ignition_move_bp: least price move during it.
+        ignition_move_bp: minimum price move during it.
         ignition_exit_s: how soon half of the position is sold or bought back.
         insider_days: how long before an announcement trades count.
         insider_early_days: the same for trades that are unusual over a longer time.
-        insider_ratio: least net trading, as a multiple of that in the period before.
-        anomaly_score: least robust z-score.
-        premium_bp: least part of a funding interval's average premium that one owner causes.
+        insider_ratio: minimum net trading, as a multiple of that in the period before.
+        anomaly_score: minimum robust z-score.
+        premium_bp: minimum part of a funding interval's average premium that one owner causes.
         premium_ratio: the position that receives the funding exceeds this multiple of its orders.
-        liquidation_gain_bp: least gain against the mark in a related account's liquidation.
+        liquidation_gain_bp: minimum gain against the mark in a related account's liquidation.
     """
 
     disabled: tuple[Pattern, ...] = ()

@@ -11,11 +11,11 @@ from exchange.config.node_config import Positive
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The `[web]` table.
+    """The web service: REST, WebSocket, the Binance dialect and the console.
 
     Attributes:
         listen: HOST:PORT; "" = loopback, on port 8080 or a free one.
-        processes: that share the port and the limits below. More than 1 implies `split`.
+        processes: how many share the port and the limits below. More than 1 implies `split`.
         hosts: names accepted in the Host header, besides localhost and the server's own address.
         origins: other sites whose pages may call the API, such as "https://app.example.com".
         trusted_proxies: addresses or networks of load balancers, such as "10.0.0.0/24". From
@@ -25,7 +25,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         address_connections: the same for one address other than loopback. Behind a trusted proxy
             it counts a client's WebSockets and unanswered requests.
         read_rate: reads and WebSocket requests a second, per credential or anonymous address.
-        subscriptions: of one WebSocket.
+        subscriptions: maximum subscriptions per WebSocket.
         topics: distinct subscriptions of all WebSockets; each is one stream from the cluster.
         send_buffer_bytes: unsent data at which a slow WebSocket is closed.
     """

@@ -13,7 +13,7 @@ from exchange.services.web.routes.market_data import BookQuery, SymbolRef
 
 
 class QueueQuery(Params, frozen=True):
-    """An own order."""
+    """An order of the caller."""
 
     order_id: Id
 
@@ -60,7 +60,7 @@ async def get_book_orders(call: Call, params: BookQuery) -> BookOrders:
 
 @route("GET", "/market-data/queue-position/{orderId}", Permission.ACCOUNT_READ)
 async def get_queue_position(call: Call, params: QueueQuery) -> QueuedOrder:
-    """Where an own order stands in its queue."""
+    """Get the queue position of one of the caller's orders."""
     found = await call.client.queue_position(params.order_id)
     return _queued(await call.markets.get(found.symbol), found.order)
 

@@ -79,7 +79,7 @@ class TradeFilter(Period, frozen=True, kw_only=True):
 
 
 class LostFilter(Params, frozen=True):
-    """Whose losses to list. Staff name the member."""
+    """Whose lost orders and fills to list. Staff name the member."""
 
     member: Name = ""
     account: Name = ""
