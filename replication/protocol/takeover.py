@@ -104,6 +104,8 @@ class Takeover:
             why = "this node is not in sync, or fenced"
         elif state.is_clock_wrong:
             why = "the clock here differs from the other voters'"
+        elif state.is_clock_unchecked:
+            why = "the clock here has not been compared with the other voters' yet"
         elif not level or not flushed:
             why = f"the log here is flushed to {tail.durable_index}, not {offer.last_index}"
         else:

@@ -97,6 +97,20 @@ def test_no_takeover_with_a_wrong_or_unchecked_clock(is_wrong):
     assert lab.primary().name == "b"
 
 
+@pytest.mark.parametrize(("is_wrong", "leader"), [(True, "a"), (False, "b")])
+def test_a_planned_switch_waits_until_the_clock_has_been_compared(is_wrong, leader):
+    lab = Lab("a", "b").settle()
+    lab.write(5)
+    lab["b"].replica.on_clock(0, is_wrong=False, is_unchecked=True)
+    lab.ask("a", "transfer", "b")
+    lab.run(300)
+    assert lab.primary().name == "a"
+    lab["b"].replica.on_clock(0, is_wrong=is_wrong, is_unchecked=False)
+    lab.run(1_000)
+    assert lab.primary().name == leader
+    assert lab["a"].answers()[-1].ok is not is_wrong
+
+
 @pytest.mark.slow
 async def test_a_node_with_a_wrong_clock_neither_takes_nor_keeps_the_lead(tmp_path):
     async def alarms(name):
