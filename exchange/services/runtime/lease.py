@@ -32,6 +32,11 @@ class Lease:
 
     async def acquire(self, alarm: Callable[[str], None], on_taken: Callable[[], None]) -> None:
         """Wait until this process holds the lease."""
+        # Services that start beside this one block the loop with their imports, which can outlast
+        # the first call. A lasting failure recurs below and is reported there.
+        with suppress(ClientError):
+            if await self._hold():
+                return
         while True:
             try:
                 is_held = await self._hold()

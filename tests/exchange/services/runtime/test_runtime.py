@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hmac
+import time
 import urllib.request
 from itertools import pairwise
 
@@ -19,6 +20,7 @@ from exchange.gateway.services import event_servicer, runtime_servicer
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of
 from exchange.services.runtime import Position, Principal, Service
+from exchange.services.runtime.lease import REFUSED_S
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.store import Store
 from tests.service_rig import eventually, refusal, venue
@@ -210,6 +212,17 @@ async def test_a_copy_that_stops_renewing_loses_its_lease_and_is_fenced(tmp_path
         await eventually(lambda: new.state == "running")
         assert await refusal(old.client.create_member("late")) == "LEASE_LOST"
         await new.client.create_member("second")
+
+
+@pytest.mark.slow
+async def test_a_neighbours_slow_start_neither_alarms_nor_makes_a_standby(tmp_path):
+    async def actor(ctx):
+        asyncio.get_running_loop().call_soon(time.sleep, REFUSED_S + 0.2)
+        await ctx.lease()
+        await idle(ctx)
+
+    async with venue(tmp_path, demo=False, s=Service(actor)) as v:
+        assert (v.context("s").state, v.context("s").alarms) == ("running", {})
 
 
 def test_a_mistyped_setting_is_named(tmp_path):
