@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class AccessServiceStub:
-    """Manages who may call. Changes need rules version 9.
+    """Manages API keys and users. Changes need rules version 9 or later.
     """
 
     def __init__(self, channel):
@@ -88,7 +88,7 @@ class AccessServiceStub:
 
 
 class AccessServiceServicer:
-    """Manages who may call. Changes need rules version 9.
+    """Manages API keys and users. Changes need rules version 9 or later.
     """
 
     def GetCaller(self, request, context):
@@ -223,7 +223,7 @@ def add_AccessServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AccessService:
-    """Manages who may call. Changes need rules version 9.
+    """Manages API keys and users. Changes need rules version 9 or later.
     """
 
     @staticmethod

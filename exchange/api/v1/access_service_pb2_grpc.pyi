@@ -27,7 +27,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class AccessServiceStub:
-    """Manages who may call. Changes need rules version 9."""
+    """Manages API keys and users. Changes need rules version 9 or later."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -56,7 +56,7 @@ class AccessServiceStub:
 
 @_typing.type_check_only
 class AccessServiceAsyncStub(AccessServiceStub):
-    """Manages who may call. Changes need rules version 9."""
+    """Manages API keys and users. Changes need rules version 9 or later."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetCaller: _aio.UnaryUnaryMultiCallable[_access_service_pb2.GetCallerRequest, _access_service_pb2.GetCallerResponse]  # type: ignore[assignment]
@@ -81,7 +81,7 @@ class AccessServiceAsyncStub(AccessServiceStub):
     """Lists the users that the caller may see."""
 
 class AccessServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Manages who may call. Changes need rules version 9."""
+    """Manages API keys and users. Changes need rules version 9 or later."""
 
     @_abc_1.abstractmethod
     def GetCaller(

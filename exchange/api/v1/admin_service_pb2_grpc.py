@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class AdminServiceStub:
-    """Needs an operator. Every command is logged with the operator's name.
+    """Market administration for staff. Every command is logged with the caller's name.
     """
 
     def __init__(self, channel):
@@ -163,7 +163,7 @@ class AdminServiceStub:
 
 
 class AdminServiceServicer:
-    """Needs an operator. Every command is logged with the operator's name.
+    """Market administration for staff. Every command is logged with the caller's name.
     """
 
     def CreateInstrument(self, request, context):
@@ -209,7 +209,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def UpdateMember(self, request, context):
-        """Enables or disables a member.
+        """Enables or disables a member, or sets its legal entity identifier.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -230,7 +230,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def UpdateAccount(self, request, context):
-        """Enables or disables an account.
+        """Enables or disables an account, or changes whether it is independent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -279,7 +279,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ReleaseKillSwitch(self, request, context):
-        """Takes new orders in scope again.
+        """Releases a kill switch, so that orders in its scope are accepted again.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -307,7 +307,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetTradingRules(self, request, context):
-        """Changes the named trading rules of an instrument (RULEBOOK R6, R7).
+        """Replaces all trading rules of an instrument (RULEBOOK R6, R7).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -335,7 +335,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetTradingState(self, request, context):
-        """Reads the call, the trading rules and the schedule of an instrument.
+        """Returns an instrument's phase, auction state, trading rules and schedule.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -478,7 +478,7 @@ def add_AdminServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AdminService:
-    """Needs an operator. Every command is logged with the operator's name.
+    """Market administration for staff. Every command is logged with the caller's name.
     """
 
     @staticmethod

@@ -32,7 +32,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class AdminServiceStub:
-    """Needs an operator. Every command is logged with the operator's name."""
+    """Market administration for staff. Every command is logged with the caller's name."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -51,13 +51,13 @@ class AdminServiceStub:
     CreateMember: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CreateMemberRequest, _admin_service_pb2.CreateMemberResponse]
     """Adds a member with one account of the same name."""
     UpdateMember: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateMemberRequest, _admin_service_pb2.UpdateMemberResponse]
-    """Enables or disables a member."""
+    """Enables or disables a member, or sets its legal entity identifier."""
     ListMembers: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ListMembersRequest, _admin_service_pb2.ListMembersResponse]
     """Lists members."""
     CreateAccount: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CreateAccountRequest, _admin_service_pb2.CreateAccountResponse]
     """Adds an account to a member."""
     UpdateAccount: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateAccountRequest, _admin_service_pb2.UpdateAccountResponse]
-    """Enables or disables an account."""
+    """Enables or disables an account, or changes whether it is independent."""
     ListAccounts: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ListAccountsRequest, _admin_service_pb2.ListAccountsResponse]
     """Lists accounts, of a member or of all."""
     OpenSession: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.OpenSessionRequest, _admin_service_pb2.OpenSessionResponse]
@@ -71,7 +71,7 @@ class AdminServiceStub:
     EngageKillSwitch: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.EngageKillSwitchRequest, _admin_service_pb2.EngageKillSwitchResponse]
     """Cancels all open orders in scope and refuses new ones until released (RULEBOOK R9.1)."""
     ReleaseKillSwitch: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ReleaseKillSwitchRequest, _admin_service_pb2.ReleaseKillSwitchResponse]
-    """Takes new orders in scope again."""
+    """Releases a kill switch, so that orders in its scope are accepted again."""
     ListKillSwitches: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ListKillSwitchesRequest, _admin_service_pb2.ListKillSwitchesResponse]
     """Lists engaged kill switches."""
     CancelAllOrders: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CancelAllOrdersRequest, _admin_service_pb2.CancelAllOrdersResponse]
@@ -79,7 +79,7 @@ class AdminServiceStub:
     SetPhase: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetPhaseRequest, _admin_service_pb2.SetPhaseResponse]
     """Moves an instrument to a phase; leaving an auction call uncrosses it (RULEBOOK R2, R6)."""
     SetTradingRules: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetTradingRulesRequest, _admin_service_pb2.SetTradingRulesResponse]
-    """Changes the named trading rules of an instrument (RULEBOOK R6, R7)."""
+    """Replaces all trading rules of an instrument (RULEBOOK R6, R7)."""
     SetSchedule: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetScheduleRequest, _admin_service_pb2.SetScheduleResponse]
     """Replaces the future steps of the schedule (RULEBOOK R2)."""
     SetDayEnds: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetDayEndsRequest, _admin_service_pb2.SetDayEndsResponse]
@@ -87,11 +87,11 @@ class AdminServiceStub:
     SetIndex: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.SetIndexRequest, _admin_service_pb2.SetIndexResponse]
     """Publishes a new value of the index instrument (RULEBOOK R7.3)."""
     GetTradingState: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.GetTradingStateRequest, _admin_service_pb2.GetTradingStateResponse]
-    """Reads the call, the trading rules and the schedule of an instrument."""
+    """Returns an instrument's phase, auction state, trading rules and schedule."""
 
 @_typing.type_check_only
 class AdminServiceAsyncStub(AdminServiceStub):
-    """Needs an operator. Every command is logged with the operator's name."""
+    """Market administration for staff. Every command is logged with the caller's name."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     CreateInstrument: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateInstrumentRequest, _admin_service_pb2.CreateInstrumentResponse]  # type: ignore[assignment]
@@ -107,13 +107,13 @@ class AdminServiceAsyncStub(AdminServiceStub):
     CreateMember: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateMemberRequest, _admin_service_pb2.CreateMemberResponse]  # type: ignore[assignment]
     """Adds a member with one account of the same name."""
     UpdateMember: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateMemberRequest, _admin_service_pb2.UpdateMemberResponse]  # type: ignore[assignment]
-    """Enables or disables a member."""
+    """Enables or disables a member, or sets its legal entity identifier."""
     ListMembers: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ListMembersRequest, _admin_service_pb2.ListMembersResponse]  # type: ignore[assignment]
     """Lists members."""
     CreateAccount: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateAccountRequest, _admin_service_pb2.CreateAccountResponse]  # type: ignore[assignment]
     """Adds an account to a member."""
     UpdateAccount: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateAccountRequest, _admin_service_pb2.UpdateAccountResponse]  # type: ignore[assignment]
-    """Enables or disables an account."""
+    """Enables or disables an account, or changes whether it is independent."""
     ListAccounts: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ListAccountsRequest, _admin_service_pb2.ListAccountsResponse]  # type: ignore[assignment]
     """Lists accounts, of a member or of all."""
     OpenSession: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.OpenSessionRequest, _admin_service_pb2.OpenSessionResponse]  # type: ignore[assignment]
@@ -127,7 +127,7 @@ class AdminServiceAsyncStub(AdminServiceStub):
     EngageKillSwitch: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.EngageKillSwitchRequest, _admin_service_pb2.EngageKillSwitchResponse]  # type: ignore[assignment]
     """Cancels all open orders in scope and refuses new ones until released (RULEBOOK R9.1)."""
     ReleaseKillSwitch: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ReleaseKillSwitchRequest, _admin_service_pb2.ReleaseKillSwitchResponse]  # type: ignore[assignment]
-    """Takes new orders in scope again."""
+    """Releases a kill switch, so that orders in its scope are accepted again."""
     ListKillSwitches: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ListKillSwitchesRequest, _admin_service_pb2.ListKillSwitchesResponse]  # type: ignore[assignment]
     """Lists engaged kill switches."""
     CancelAllOrders: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CancelAllOrdersRequest, _admin_service_pb2.CancelAllOrdersResponse]  # type: ignore[assignment]
@@ -135,7 +135,7 @@ class AdminServiceAsyncStub(AdminServiceStub):
     SetPhase: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetPhaseRequest, _admin_service_pb2.SetPhaseResponse]  # type: ignore[assignment]
     """Moves an instrument to a phase; leaving an auction call uncrosses it (RULEBOOK R2, R6)."""
     SetTradingRules: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetTradingRulesRequest, _admin_service_pb2.SetTradingRulesResponse]  # type: ignore[assignment]
-    """Changes the named trading rules of an instrument (RULEBOOK R6, R7)."""
+    """Replaces all trading rules of an instrument (RULEBOOK R6, R7)."""
     SetSchedule: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetScheduleRequest, _admin_service_pb2.SetScheduleResponse]  # type: ignore[assignment]
     """Replaces the future steps of the schedule (RULEBOOK R2)."""
     SetDayEnds: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetDayEndsRequest, _admin_service_pb2.SetDayEndsResponse]  # type: ignore[assignment]
@@ -143,10 +143,10 @@ class AdminServiceAsyncStub(AdminServiceStub):
     SetIndex: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.SetIndexRequest, _admin_service_pb2.SetIndexResponse]  # type: ignore[assignment]
     """Publishes a new value of the index instrument (RULEBOOK R7.3)."""
     GetTradingState: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.GetTradingStateRequest, _admin_service_pb2.GetTradingStateResponse]  # type: ignore[assignment]
-    """Reads the call, the trading rules and the schedule of an instrument."""
+    """Returns an instrument's phase, auction state, trading rules and schedule."""
 
 class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Needs an operator. Every command is logged with the operator's name."""
+    """Market administration for staff. Every command is logged with the caller's name."""
 
     @_abc_1.abstractmethod
     def CreateInstrument(
@@ -202,7 +202,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.UpdateMemberRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.UpdateMemberResponse, _abc.Awaitable[_admin_service_pb2.UpdateMemberResponse]]:
-        """Enables or disables a member."""
+        """Enables or disables a member, or sets its legal entity identifier."""
 
     @_abc_1.abstractmethod
     def ListMembers(
@@ -226,7 +226,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.UpdateAccountRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.UpdateAccountResponse, _abc.Awaitable[_admin_service_pb2.UpdateAccountResponse]]:
-        """Enables or disables an account."""
+        """Enables or disables an account, or changes whether it is independent."""
 
     @_abc_1.abstractmethod
     def ListAccounts(
@@ -282,7 +282,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.ReleaseKillSwitchRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.ReleaseKillSwitchResponse, _abc.Awaitable[_admin_service_pb2.ReleaseKillSwitchResponse]]:
-        """Takes new orders in scope again."""
+        """Releases a kill switch, so that orders in its scope are accepted again."""
 
     @_abc_1.abstractmethod
     def ListKillSwitches(
@@ -314,7 +314,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.SetTradingRulesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.SetTradingRulesResponse, _abc.Awaitable[_admin_service_pb2.SetTradingRulesResponse]]:
-        """Changes the named trading rules of an instrument (RULEBOOK R6, R7)."""
+        """Replaces all trading rules of an instrument (RULEBOOK R6, R7)."""
 
     @_abc_1.abstractmethod
     def SetSchedule(
@@ -346,6 +346,6 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.GetTradingStateRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.GetTradingStateResponse, _abc.Awaitable[_admin_service_pb2.GetTradingStateResponse]]:
-        """Reads the call, the trading rules and the schedule of an instrument."""
+        """Returns an instrument's phase, auction state, trading rules and schedule."""
 
 def add_AdminServiceServicer_to_server(servicer: AdminServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -111,14 +111,14 @@ class AlgoServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def PauseParent(self, request, context):
-        """Withdraws the children and sends no more.
+        """Pauses a parent order: cancels its child orders and sends no new ones.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ResumeParent(self, request, context):
-        """Spreads the remainder over the time that is left.
+        """Resumes a paused parent order, spreading its remainder over the time that is left.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -38,9 +38,9 @@ class AlgoServiceStub:
     AmendParent: _grpc.UnaryUnaryMultiCallable[_algo_service_pb2.AmendParentRequest, _algo_service_pb2.AmendParentResponse]
     """Changes quantity, limit, duration or participation."""
     PauseParent: _grpc.UnaryUnaryMultiCallable[_algo_service_pb2.PauseParentRequest, _algo_service_pb2.PauseParentResponse]
-    """Withdraws the children and sends no more."""
+    """Pauses a parent order: cancels its child orders and sends no new ones."""
     ResumeParent: _grpc.UnaryUnaryMultiCallable[_algo_service_pb2.ResumeParentRequest, _algo_service_pb2.ResumeParentResponse]
-    """Spreads the remainder over the time that is left."""
+    """Resumes a paused parent order, spreading its remainder over the time that is left."""
     CancelParent: _grpc.UnaryUnaryMultiCallable[_algo_service_pb2.CancelParentRequest, _algo_service_pb2.CancelParentResponse]
     """Ends a parent order."""
     GetParent: _grpc.UnaryUnaryMultiCallable[_algo_service_pb2.GetParentRequest, _algo_service_pb2.GetParentResponse]
@@ -66,9 +66,9 @@ class AlgoServiceAsyncStub(AlgoServiceStub):
     AmendParent: _aio.UnaryUnaryMultiCallable[_algo_service_pb2.AmendParentRequest, _algo_service_pb2.AmendParentResponse]  # type: ignore[assignment]
     """Changes quantity, limit, duration or participation."""
     PauseParent: _aio.UnaryUnaryMultiCallable[_algo_service_pb2.PauseParentRequest, _algo_service_pb2.PauseParentResponse]  # type: ignore[assignment]
-    """Withdraws the children and sends no more."""
+    """Pauses a parent order: cancels its child orders and sends no new ones."""
     ResumeParent: _aio.UnaryUnaryMultiCallable[_algo_service_pb2.ResumeParentRequest, _algo_service_pb2.ResumeParentResponse]  # type: ignore[assignment]
-    """Spreads the remainder over the time that is left."""
+    """Resumes a paused parent order, spreading its remainder over the time that is left."""
     CancelParent: _aio.UnaryUnaryMultiCallable[_algo_service_pb2.CancelParentRequest, _algo_service_pb2.CancelParentResponse]  # type: ignore[assignment]
     """Ends a parent order."""
     GetParent: _aio.UnaryUnaryMultiCallable[_algo_service_pb2.GetParentRequest, _algo_service_pb2.GetParentResponse]  # type: ignore[assignment]
@@ -109,7 +109,7 @@ class AlgoServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _algo_service_pb2.PauseParentRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_algo_service_pb2.PauseParentResponse, _abc.Awaitable[_algo_service_pb2.PauseParentResponse]]:
-        """Withdraws the children and sends no more."""
+        """Pauses a parent order: cancels its child orders and sends no new ones."""
 
     @_abc_1.abstractmethod
     def ResumeParent(
@@ -117,7 +117,7 @@ class AlgoServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _algo_service_pb2.ResumeParentRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_algo_service_pb2.ResumeParentResponse, _abc.Awaitable[_algo_service_pb2.ResumeParentResponse]]:
-        """Spreads the remainder over the time that is left."""
+        """Resumes a paused parent order, spreading its remainder over the time that is left."""
 
     @_abc_1.abstractmethod
     def CancelParent(

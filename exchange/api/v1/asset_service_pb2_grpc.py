@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class AssetServiceStub:
-    """Commands need an operator; a member reads its own amounts owed.
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
     """
 
     def __init__(self, channel):
@@ -68,7 +69,8 @@ class AssetServiceStub:
 
 
 class AssetServiceServicer:
-    """Commands need an operator; a member reads its own amounts owed.
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
     """
 
     def Transfer(self, request, context):
@@ -158,7 +160,8 @@ def add_AssetServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AssetService:
-    """Commands need an operator; a member reads its own amounts owed.
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
     """
 
     @staticmethod

@@ -27,7 +27,9 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class AssetServiceStub:
-    """Commands need an operator; a member reads its own amounts owed."""
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -53,7 +55,9 @@ class AssetServiceStub:
 
 @_typing.type_check_only
 class AssetServiceAsyncStub(AssetServiceStub):
-    """Commands need an operator; a member reads its own amounts owed."""
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     Transfer: _aio.UnaryUnaryMultiCallable[_asset_service_pb2.TransferRequest, _asset_service_pb2.TransferResponse]  # type: ignore[assignment]
@@ -75,7 +79,9 @@ class AssetServiceAsyncStub(AssetServiceStub):
     """
 
 class AssetServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Commands need an operator; a member reads its own amounts owed."""
+    """Transfers, withdrawal holds, amounts owed and option exercise. Commands are for staff, and a
+    member can read its own amounts owed.
+    """
 
     @_abc_1.abstractmethod
     def Transfer(

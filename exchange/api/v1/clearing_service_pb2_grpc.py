@@ -401,7 +401,7 @@ class ClearingServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetReportingCurrency(self, request, context):
-        """Sets the currency in which an account's lots, results and statements are shown.
+        """Sets the currency in which an account's lots, P&L and statements are shown.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

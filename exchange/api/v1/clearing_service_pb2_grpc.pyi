@@ -96,7 +96,7 @@ class ClearingServiceStub:
     SelectTaxLots: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.SelectTaxLotsRequest, _clearing_service_pb2.SelectTaxLotsResponse]
     """Sets the lot method for later trades, or the specific lots that one trade closes."""
     SetReportingCurrency: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.SetReportingCurrencyRequest, _clearing_service_pb2.SetReportingCurrencyResponse]
-    """Sets the currency in which an account's lots, results and statements are shown."""
+    """Sets the currency in which an account's lots, P&L and statements are shown."""
     RetryClearingCommands: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.RetryClearingCommandsRequest, _clearing_service_pb2.RetryClearingCommandsResponse]
     """Sends refused engine commands again."""
 
@@ -166,7 +166,7 @@ class ClearingServiceAsyncStub(ClearingServiceStub):
     SelectTaxLots: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.SelectTaxLotsRequest, _clearing_service_pb2.SelectTaxLotsResponse]  # type: ignore[assignment]
     """Sets the lot method for later trades, or the specific lots that one trade closes."""
     SetReportingCurrency: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.SetReportingCurrencyRequest, _clearing_service_pb2.SetReportingCurrencyResponse]  # type: ignore[assignment]
-    """Sets the currency in which an account's lots, results and statements are shown."""
+    """Sets the currency in which an account's lots, P&L and statements are shown."""
     RetryClearingCommands: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.RetryClearingCommandsRequest, _clearing_service_pb2.RetryClearingCommandsResponse]  # type: ignore[assignment]
     """Sends refused engine commands again."""
 
@@ -413,7 +413,7 @@ class ClearingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _clearing_service_pb2.SetReportingCurrencyRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_clearing_service_pb2.SetReportingCurrencyResponse, _abc.Awaitable[_clearing_service_pb2.SetReportingCurrencyResponse]]:
-        """Sets the currency in which an account's lots, results and statements are shown."""
+        """Sets the currency in which an account's lots, P&L and statements are shown."""
 
     @_abc_1.abstractmethod
     def RetryClearingCommands(

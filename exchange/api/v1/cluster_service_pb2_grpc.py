@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class ClusterServiceStub:
-    """State of the cluster. GetStatus needs no principal, the others need an operator.
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials.
     """
 
     def __init__(self, channel):
@@ -118,7 +118,7 @@ class ClusterServiceStub:
 
 
 class ClusterServiceServicer:
-    """State of the cluster. GetStatus needs no principal, the others need an operator.
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials.
     """
 
     def GetStatus(self, request, context):
@@ -157,7 +157,7 @@ class ClusterServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def TransferPrimary(self, request, context):
-        """Hands leadership to a member of the in-sync set. Asked of the primary.
+        """Transfers leadership to an in-sync node. Send it to the primary.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -171,7 +171,7 @@ class ClusterServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def UnfenceNode(self, request, context):
-        """Takes back FenceNode.
+        """Lets a fenced node rejoin the in-sync set and become primary again.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -185,14 +185,14 @@ class ClusterServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetOnSingleCopy(self, request, context):
-        """Says what happens when one copy of the log is left.
+        """Sets the policy for when only one copy of the log is left.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetDrStatus(self, request, context):
-        """Returns how far the dr node is, and what its promotion would lose.
+        """Returns the DR node's replication lag, and what its promotion would lose.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -207,7 +207,7 @@ class ClusterServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def PromoteDr(self, request, context):
-        """Makes the dr node the primary of a new generation. Asked of the dr node.
+        """Promotes the DR node to primary of a new generation. Send it to the DR node.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -326,7 +326,7 @@ def add_ClusterServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ClusterService:
-    """State of the cluster. GetStatus needs no principal, the others need an operator.
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials.
     """
 
     @staticmethod

@@ -27,7 +27,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class ClusterServiceStub:
-    """State of the cluster. GetStatus needs no principal, the others need an operator."""
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -44,23 +44,23 @@ class ClusterServiceStub:
     CompareDigests: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.CompareDigestsRequest, _cluster_service_pb2.CompareDigestsResponse]
     """Digests a range of the event history, so that two nodes can be compared by bisection."""
     TransferPrimary: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.TransferPrimaryRequest, _cluster_service_pb2.TransferPrimaryResponse]
-    """Hands leadership to a member of the in-sync set. Asked of the primary."""
+    """Transfers leadership to an in-sync node. Send it to the primary."""
     FenceNode: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.FenceNodeRequest, _cluster_service_pb2.FenceNodeResponse]
     """Keeps a node out of leadership and of the in-sync set until it is unfenced."""
     UnfenceNode: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.UnfenceNodeRequest, _cluster_service_pb2.UnfenceNodeResponse]
-    """Takes back FenceNode."""
+    """Lets a fenced node rejoin the in-sync set and become primary again."""
     Degrade: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.DegradeRequest, _cluster_service_pb2.DegradeResponse]
     """Lets the primary acknowledge with one copy of the log, after a pause (on_single_copy = pause)."""
     SetOnSingleCopy: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.SetOnSingleCopyRequest, _cluster_service_pb2.SetOnSingleCopyResponse]
-    """Says what happens when one copy of the log is left."""
+    """Sets the policy for when only one copy of the log is left."""
     GetDrStatus: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDrStatusRequest, _cluster_service_pb2.GetDrStatusResponse]
-    """Returns how far the dr node is, and what its promotion would lose."""
+    """Returns the DR node's replication lag, and what its promotion would lose."""
     TestDr: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.TestDrRequest, _cluster_service_pb2.TestDrResponse]
     """Checks whether the dr node is ready as a spare, and whether it would be promoted now. Changes
     nothing.
     """
     PromoteDr: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.PromoteDrRequest, _cluster_service_pb2.PromoteDrResponse]
-    """Makes the dr node the primary of a new generation. Asked of the dr node."""
+    """Promotes the DR node to primary of a new generation. Send it to the DR node."""
     UpgradeRules: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]
     """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
     GetCapacity: _grpc.UnaryUnaryMultiCallable[_cluster_service_pb2.GetCapacityRequest, _cluster_service_pb2.GetCapacityResponse]
@@ -70,7 +70,7 @@ class ClusterServiceStub:
 
 @_typing.type_check_only
 class ClusterServiceAsyncStub(ClusterServiceStub):
-    """State of the cluster. GetStatus needs no principal, the others need an operator."""
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetStatus: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetStatusRequest, _cluster_service_pb2.GetStatusResponse]  # type: ignore[assignment]
@@ -84,23 +84,23 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
     CompareDigests: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.CompareDigestsRequest, _cluster_service_pb2.CompareDigestsResponse]  # type: ignore[assignment]
     """Digests a range of the event history, so that two nodes can be compared by bisection."""
     TransferPrimary: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.TransferPrimaryRequest, _cluster_service_pb2.TransferPrimaryResponse]  # type: ignore[assignment]
-    """Hands leadership to a member of the in-sync set. Asked of the primary."""
+    """Transfers leadership to an in-sync node. Send it to the primary."""
     FenceNode: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.FenceNodeRequest, _cluster_service_pb2.FenceNodeResponse]  # type: ignore[assignment]
     """Keeps a node out of leadership and of the in-sync set until it is unfenced."""
     UnfenceNode: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.UnfenceNodeRequest, _cluster_service_pb2.UnfenceNodeResponse]  # type: ignore[assignment]
-    """Takes back FenceNode."""
+    """Lets a fenced node rejoin the in-sync set and become primary again."""
     Degrade: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.DegradeRequest, _cluster_service_pb2.DegradeResponse]  # type: ignore[assignment]
     """Lets the primary acknowledge with one copy of the log, after a pause (on_single_copy = pause)."""
     SetOnSingleCopy: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.SetOnSingleCopyRequest, _cluster_service_pb2.SetOnSingleCopyResponse]  # type: ignore[assignment]
-    """Says what happens when one copy of the log is left."""
+    """Sets the policy for when only one copy of the log is left."""
     GetDrStatus: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetDrStatusRequest, _cluster_service_pb2.GetDrStatusResponse]  # type: ignore[assignment]
-    """Returns how far the dr node is, and what its promotion would lose."""
+    """Returns the DR node's replication lag, and what its promotion would lose."""
     TestDr: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.TestDrRequest, _cluster_service_pb2.TestDrResponse]  # type: ignore[assignment]
     """Checks whether the dr node is ready as a spare, and whether it would be promoted now. Changes
     nothing.
     """
     PromoteDr: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.PromoteDrRequest, _cluster_service_pb2.PromoteDrResponse]  # type: ignore[assignment]
-    """Makes the dr node the primary of a new generation. Asked of the dr node."""
+    """Promotes the DR node to primary of a new generation. Send it to the DR node."""
     UpgradeRules: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.UpgradeRulesRequest, _cluster_service_pb2.UpgradeRulesResponse]  # type: ignore[assignment]
     """Activates the newest rules version of the primary's build. Older builds cannot join afterwards."""
     GetCapacity: _aio.UnaryUnaryMultiCallable[_cluster_service_pb2.GetCapacityRequest, _cluster_service_pb2.GetCapacityResponse]  # type: ignore[assignment]
@@ -109,7 +109,7 @@ class ClusterServiceAsyncStub(ClusterServiceStub):
     """Changes how many client order ids the market remembers, and for how long."""
 
 class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
-    """State of the cluster. GetStatus needs no principal, the others need an operator."""
+    """Cluster status, leadership and disaster recovery (DR). Only GetStatus needs no credentials."""
 
     @_abc_1.abstractmethod
     def GetStatus(
@@ -157,7 +157,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.TransferPrimaryRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.TransferPrimaryResponse, _abc.Awaitable[_cluster_service_pb2.TransferPrimaryResponse]]:
-        """Hands leadership to a member of the in-sync set. Asked of the primary."""
+        """Transfers leadership to an in-sync node. Send it to the primary."""
 
     @_abc_1.abstractmethod
     def FenceNode(
@@ -173,7 +173,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.UnfenceNodeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.UnfenceNodeResponse, _abc.Awaitable[_cluster_service_pb2.UnfenceNodeResponse]]:
-        """Takes back FenceNode."""
+        """Lets a fenced node rejoin the in-sync set and become primary again."""
 
     @_abc_1.abstractmethod
     def Degrade(
@@ -189,7 +189,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.SetOnSingleCopyRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.SetOnSingleCopyResponse, _abc.Awaitable[_cluster_service_pb2.SetOnSingleCopyResponse]]:
-        """Says what happens when one copy of the log is left."""
+        """Sets the policy for when only one copy of the log is left."""
 
     @_abc_1.abstractmethod
     def GetDrStatus(
@@ -197,7 +197,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.GetDrStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.GetDrStatusResponse, _abc.Awaitable[_cluster_service_pb2.GetDrStatusResponse]]:
-        """Returns how far the dr node is, and what its promotion would lose."""
+        """Returns the DR node's replication lag, and what its promotion would lose."""
 
     @_abc_1.abstractmethod
     def TestDr(
@@ -215,7 +215,7 @@ class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _cluster_service_pb2.PromoteDrRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_cluster_service_pb2.PromoteDrResponse, _abc.Awaitable[_cluster_service_pb2.PromoteDrResponse]]:
-        """Makes the dr node the primary of a new generation. Asked of the dr node."""
+        """Promotes the DR node to primary of a new generation. Send it to the DR node."""
 
     @_abc_1.abstractmethod
     def UpgradeRules(

@@ -160,7 +160,7 @@ class LoginServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ConfirmEmail(self, request, context):
-        """Makes that address the user's.
+        """Confirms a new mail address with the link that ChangeEmail sent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -761,7 +761,8 @@ class CustomerAccountServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def LimitAccount(self, request, context):
-        """Sets a broker's limits on an account and its sub-accounts. An empty one returns to the venue's.
+        """Sets a broker's limits on an account and its sub-accounts. An empty limit reverts to the
+        venue's.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -52,7 +52,7 @@ class LoginServiceStub:
     ChangeEmail: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ChangeEmailRequest, _customer_service_pb2.ChangeEmailResponse]
     """Mails a link for ConfirmEmail to a new address."""
     ConfirmEmail: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmEmailRequest, _customer_service_pb2.ConfirmEmailResponse]
-    """Makes that address the user's."""
+    """Confirms a new mail address with the link that ChangeEmail sent."""
     VerifySecondFactor: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.VerifySecondFactorRequest, _customer_service_pb2.VerifySecondFactorResponse]
     """Checks and uses up a user's authenticator code for another service."""
 
@@ -80,7 +80,7 @@ class LoginServiceAsyncStub(LoginServiceStub):
     ChangeEmail: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ChangeEmailRequest, _customer_service_pb2.ChangeEmailResponse]  # type: ignore[assignment]
     """Mails a link for ConfirmEmail to a new address."""
     ConfirmEmail: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmEmailRequest, _customer_service_pb2.ConfirmEmailResponse]  # type: ignore[assignment]
-    """Makes that address the user's."""
+    """Confirms a new mail address with the link that ChangeEmail sent."""
     VerifySecondFactor: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.VerifySecondFactorRequest, _customer_service_pb2.VerifySecondFactorResponse]  # type: ignore[assignment]
     """Checks and uses up a user's authenticator code for another service."""
 
@@ -165,7 +165,7 @@ class LoginServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _customer_service_pb2.ConfirmEmailRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_customer_service_pb2.ConfirmEmailResponse, _abc.Awaitable[_customer_service_pb2.ConfirmEmailResponse]]:
-        """Makes that address the user's."""
+        """Confirms a new mail address with the link that ChangeEmail sent."""
 
     @_abc_1.abstractmethod
     def VerifySecondFactor(
@@ -244,7 +244,9 @@ class CustomerAccountServiceStub:
     OpenAccount: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.OpenAccountRequest, _customer_service_pb2.OpenAccountResponse]
     """Opens an independent cash account: a customer's for a broker, a sub-account for an investor."""
     LimitAccount: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.LimitAccountRequest, _customer_service_pb2.LimitAccountResponse]
-    """Sets a broker's limits on an account and its sub-accounts. An empty one returns to the venue's."""
+    """Sets a broker's limits on an account and its sub-accounts. An empty limit reverts to the
+    venue's.
+    """
     MoveCash: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.MoveCashRequest, _customer_service_pb2.MoveCashResponse]
     """Moves withdrawable cash or coins between two accounts that the caller manages."""
     SwitchAccount: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.SwitchAccountRequest, _customer_service_pb2.SwitchAccountResponse]
@@ -260,7 +262,9 @@ class CustomerAccountServiceAsyncStub(CustomerAccountServiceStub):
     OpenAccount: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.OpenAccountRequest, _customer_service_pb2.OpenAccountResponse]  # type: ignore[assignment]
     """Opens an independent cash account: a customer's for a broker, a sub-account for an investor."""
     LimitAccount: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.LimitAccountRequest, _customer_service_pb2.LimitAccountResponse]  # type: ignore[assignment]
-    """Sets a broker's limits on an account and its sub-accounts. An empty one returns to the venue's."""
+    """Sets a broker's limits on an account and its sub-accounts. An empty limit reverts to the
+    venue's.
+    """
     MoveCash: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.MoveCashRequest, _customer_service_pb2.MoveCashResponse]  # type: ignore[assignment]
     """Moves withdrawable cash or coins between two accounts that the caller manages."""
     SwitchAccount: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.SwitchAccountRequest, _customer_service_pb2.SwitchAccountResponse]  # type: ignore[assignment]
@@ -291,7 +295,9 @@ class CustomerAccountServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _customer_service_pb2.LimitAccountRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_customer_service_pb2.LimitAccountResponse, _abc.Awaitable[_customer_service_pb2.LimitAccountResponse]]:
-        """Sets a broker's limits on an account and its sub-accounts. An empty one returns to the venue's."""
+        """Sets a broker's limits on an account and its sub-accounts. An empty limit reverts to the
+        venue's.
+        """
 
     @_abc_1.abstractmethod
     def MoveCash(

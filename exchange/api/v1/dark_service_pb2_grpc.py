@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class DarkServiceStub:
-    """SetDarkRules needs an operator, the others are public.
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public.
     """
 
     def __init__(self, channel):
@@ -53,7 +53,7 @@ class DarkServiceStub:
 
 
 class DarkServiceServicer:
-    """SetDarkRules needs an operator, the others are public.
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public.
     """
 
     def SetDarkRules(self, request, context):
@@ -71,7 +71,7 @@ class DarkServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SubscribeIndications(self, request, context):
-        """Streams indications and crossing sessions: first those indications now active, then news.
+        """Streams a snapshot of the active indications, then their changes and crossing sessions.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -104,7 +104,7 @@ def add_DarkServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class DarkService:
-    """SetDarkRules needs an operator, the others are public.
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public.
     """
 
     @staticmethod

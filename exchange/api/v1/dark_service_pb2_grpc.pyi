@@ -31,7 +31,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class DarkServiceStub:
-    """SetDarkRules needs an operator, the others are public."""
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -42,11 +42,11 @@ class DarkServiceStub:
     GetDarkBook: _grpc.UnaryUnaryMultiCallable[_dark_service_pb2.GetDarkBookRequest, _dark_service_pb2.GetDarkBookResponse]
     """Returns rules, the next crossing session and the indications now active."""
     SubscribeIndications: _grpc.UnaryStreamMultiCallable[_dark_service_pb2.SubscribeIndicationsRequest, _dark_service_pb2.SubscribeIndicationsResponse]
-    """Streams indications and crossing sessions: first those indications now active, then news."""
+    """Streams a snapshot of the active indications, then their changes and crossing sessions."""
 
 @_typing.type_check_only
 class DarkServiceAsyncStub(DarkServiceStub):
-    """SetDarkRules needs an operator, the others are public."""
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetDarkRules: _aio.UnaryUnaryMultiCallable[_dark_service_pb2.SetDarkRulesRequest, _dark_service_pb2.SetDarkRulesResponse]  # type: ignore[assignment]
@@ -54,10 +54,10 @@ class DarkServiceAsyncStub(DarkServiceStub):
     GetDarkBook: _aio.UnaryUnaryMultiCallable[_dark_service_pb2.GetDarkBookRequest, _dark_service_pb2.GetDarkBookResponse]  # type: ignore[assignment]
     """Returns rules, the next crossing session and the indications now active."""
     SubscribeIndications: _aio.UnaryStreamMultiCallable[_dark_service_pb2.SubscribeIndicationsRequest, _dark_service_pb2.SubscribeIndicationsResponse]  # type: ignore[assignment]
-    """Streams indications and crossing sessions: first those indications now active, then news."""
+    """Streams a snapshot of the active indications, then their changes and crossing sessions."""
 
 class DarkServiceServicer(metaclass=_abc_1.ABCMeta):
-    """SetDarkRules needs an operator, the others are public."""
+    """The dark midpoint book. SetDarkRules is for staff; the other RPCs are public."""
 
     @_abc_1.abstractmethod
     def SetDarkRules(
@@ -81,6 +81,6 @@ class DarkServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _dark_service_pb2.SubscribeIndicationsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_dark_service_pb2.SubscribeIndicationsResponse], _abc.AsyncIterator[_dark_service_pb2.SubscribeIndicationsResponse]]:
-        """Streams indications and crossing sessions: first those indications now active, then news."""
+        """Streams a snapshot of the active indications, then their changes and crossing sessions."""
 
 def add_DarkServiceServicer_to_server(servicer: DarkServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -151,7 +151,7 @@ class FundingServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDepositAddress(self, request, context):
-        """Says where an account sends its deposits.
+        """Returns the address to which an account sends its deposits.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -186,14 +186,14 @@ class FundingServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def CancelDeposit(self, request, context):
-        """Takes back an announced deposit.
+        """Cancels an announced deposit.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def CancelWithdrawal(self, request, context):
-        """Takes back a withdrawal that the custodian does not have yet, and refunds it.
+        """Cancels and refunds a withdrawal that has not been sent to the custodian yet.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

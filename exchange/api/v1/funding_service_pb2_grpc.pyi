@@ -38,7 +38,7 @@ class FundingServiceStub:
     ListFundingAssets: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListFundingAssetsRequest, _funding_service_pb2.ListFundingAssetsResponse]
     """Lists the assets that can be deposited and withdrawn."""
     GetDepositAddress: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.GetDepositAddressRequest, _funding_service_pb2.GetDepositAddressResponse]
-    """Says where an account sends its deposits."""
+    """Returns the address to which an account sends its deposits."""
     CreateDeposit: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CreateDepositRequest, _funding_service_pb2.CreateDepositResponse]
     """Announces a deposit to the manual custodian, or makes one in the sandbox."""
     ListDeposits: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListDepositsRequest, _funding_service_pb2.ListDepositsResponse]
@@ -48,9 +48,9 @@ class FundingServiceStub:
     ListWithdrawals: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalsRequest, _funding_service_pb2.ListWithdrawalsResponse]
     """Lists withdrawals."""
     CancelDeposit: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CancelDepositRequest, _funding_service_pb2.CancelDepositResponse]
-    """Takes back an announced deposit."""
+    """Cancels an announced deposit."""
     CancelWithdrawal: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CancelWithdrawalRequest, _funding_service_pb2.CancelWithdrawalResponse]
-    """Takes back a withdrawal that the custodian does not have yet, and refunds it."""
+    """Cancels and refunds a withdrawal that has not been sent to the custodian yet."""
     AddWithdrawalAddress: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.AddWithdrawalAddressRequest, _funding_service_pb2.AddWithdrawalAddressResponse]
     """Adds an address to an account's allow-list."""
     ListWithdrawalAddresses: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalAddressesRequest, _funding_service_pb2.ListWithdrawalAddressesResponse]
@@ -82,7 +82,7 @@ class FundingServiceAsyncStub(FundingServiceStub):
     ListFundingAssets: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListFundingAssetsRequest, _funding_service_pb2.ListFundingAssetsResponse]  # type: ignore[assignment]
     """Lists the assets that can be deposited and withdrawn."""
     GetDepositAddress: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.GetDepositAddressRequest, _funding_service_pb2.GetDepositAddressResponse]  # type: ignore[assignment]
-    """Says where an account sends its deposits."""
+    """Returns the address to which an account sends its deposits."""
     CreateDeposit: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CreateDepositRequest, _funding_service_pb2.CreateDepositResponse]  # type: ignore[assignment]
     """Announces a deposit to the manual custodian, or makes one in the sandbox."""
     ListDeposits: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListDepositsRequest, _funding_service_pb2.ListDepositsResponse]  # type: ignore[assignment]
@@ -92,9 +92,9 @@ class FundingServiceAsyncStub(FundingServiceStub):
     ListWithdrawals: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalsRequest, _funding_service_pb2.ListWithdrawalsResponse]  # type: ignore[assignment]
     """Lists withdrawals."""
     CancelDeposit: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CancelDepositRequest, _funding_service_pb2.CancelDepositResponse]  # type: ignore[assignment]
-    """Takes back an announced deposit."""
+    """Cancels an announced deposit."""
     CancelWithdrawal: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CancelWithdrawalRequest, _funding_service_pb2.CancelWithdrawalResponse]  # type: ignore[assignment]
-    """Takes back a withdrawal that the custodian does not have yet, and refunds it."""
+    """Cancels and refunds a withdrawal that has not been sent to the custodian yet."""
     AddWithdrawalAddress: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.AddWithdrawalAddressRequest, _funding_service_pb2.AddWithdrawalAddressResponse]  # type: ignore[assignment]
     """Adds an address to an account's allow-list."""
     ListWithdrawalAddresses: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalAddressesRequest, _funding_service_pb2.ListWithdrawalAddressesResponse]  # type: ignore[assignment]
@@ -141,7 +141,7 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _funding_service_pb2.GetDepositAddressRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.GetDepositAddressResponse, _abc.Awaitable[_funding_service_pb2.GetDepositAddressResponse]]:
-        """Says where an account sends its deposits."""
+        """Returns the address to which an account sends its deposits."""
 
     @_abc_1.abstractmethod
     def CreateDeposit(
@@ -181,7 +181,7 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _funding_service_pb2.CancelDepositRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.CancelDepositResponse, _abc.Awaitable[_funding_service_pb2.CancelDepositResponse]]:
-        """Takes back an announced deposit."""
+        """Cancels an announced deposit."""
 
     @_abc_1.abstractmethod
     def CancelWithdrawal(
@@ -189,7 +189,7 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _funding_service_pb2.CancelWithdrawalRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.CancelWithdrawalResponse, _abc.Awaitable[_funding_service_pb2.CancelWithdrawalResponse]]:
-        """Takes back a withdrawal that the custodian does not have yet, and refunds it."""
+        """Cancels and refunds a withdrawal that has not been sent to the custodian yet."""
 
     @_abc_1.abstractmethod
     def AddWithdrawalAddress(

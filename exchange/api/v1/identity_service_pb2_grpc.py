@@ -87,7 +87,7 @@ class SignInServiceServicer:
     """
 
     def GetSignInMethods(self, request, context):
-        """Says what the sign-in page should offer.
+        """Returns the available sign-in methods.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -122,7 +122,7 @@ class SignInServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def FinishOidc(self, request, context):
-        """Completes that flow.
+        """Completes the OpenID Connect flow that BeginOidc started.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

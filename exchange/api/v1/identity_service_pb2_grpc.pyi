@@ -34,7 +34,7 @@ class SignInServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> SignInServiceAsyncStub: ...
     GetSignInMethods: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.GetSignInMethodsRequest, _identity_service_pb2.GetSignInMethodsResponse]
-    """Says what the sign-in page should offer."""
+    """Returns the available sign-in methods."""
     BeginEnrolment: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.BeginEnrolmentRequest, _identity_service_pb2.BeginEnrolmentResponse]
     """Gives an invited user a TOTP secret."""
     Enrol: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.EnrolRequest, _identity_service_pb2.EnrolResponse]
@@ -44,7 +44,7 @@ class SignInServiceStub:
     BeginOidc: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.BeginOidcRequest, _identity_service_pb2.BeginOidcResponse]
     """Starts an authorization code flow with PKCE."""
     FinishOidc: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.FinishOidcRequest, _identity_service_pb2.FinishOidcResponse]
-    """Completes that flow."""
+    """Completes the OpenID Connect flow that BeginOidc started."""
     ExchangeToken: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.ExchangeTokenRequest, _identity_service_pb2.ExchangeTokenResponse]
     """Signs a program in with a JWT that the provider issued for oidc.api_audience."""
     RefreshSession: _grpc.UnaryUnaryMultiCallable[_identity_service_pb2.RefreshSessionRequest, _identity_service_pb2.RefreshSessionResponse]
@@ -58,7 +58,7 @@ class SignInServiceAsyncStub(SignInServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetSignInMethods: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.GetSignInMethodsRequest, _identity_service_pb2.GetSignInMethodsResponse]  # type: ignore[assignment]
-    """Says what the sign-in page should offer."""
+    """Returns the available sign-in methods."""
     BeginEnrolment: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.BeginEnrolmentRequest, _identity_service_pb2.BeginEnrolmentResponse]  # type: ignore[assignment]
     """Gives an invited user a TOTP secret."""
     Enrol: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.EnrolRequest, _identity_service_pb2.EnrolResponse]  # type: ignore[assignment]
@@ -68,7 +68,7 @@ class SignInServiceAsyncStub(SignInServiceStub):
     BeginOidc: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.BeginOidcRequest, _identity_service_pb2.BeginOidcResponse]  # type: ignore[assignment]
     """Starts an authorization code flow with PKCE."""
     FinishOidc: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.FinishOidcRequest, _identity_service_pb2.FinishOidcResponse]  # type: ignore[assignment]
-    """Completes that flow."""
+    """Completes the OpenID Connect flow that BeginOidc started."""
     ExchangeToken: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.ExchangeTokenRequest, _identity_service_pb2.ExchangeTokenResponse]  # type: ignore[assignment]
     """Signs a program in with a JWT that the provider issued for oidc.api_audience."""
     RefreshSession: _aio.UnaryUnaryMultiCallable[_identity_service_pb2.RefreshSessionRequest, _identity_service_pb2.RefreshSessionResponse]  # type: ignore[assignment]
@@ -85,7 +85,7 @@ class SignInServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _identity_service_pb2.GetSignInMethodsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_identity_service_pb2.GetSignInMethodsResponse, _abc.Awaitable[_identity_service_pb2.GetSignInMethodsResponse]]:
-        """Says what the sign-in page should offer."""
+        """Returns the available sign-in methods."""
 
     @_abc_1.abstractmethod
     def BeginEnrolment(
@@ -125,7 +125,7 @@ class SignInServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _identity_service_pb2.FinishOidcRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_identity_service_pb2.FinishOidcResponse, _abc.Awaitable[_identity_service_pb2.FinishOidcResponse]]:
-        """Completes that flow."""
+        """Completes the OpenID Connect flow that BeginOidc started."""
 
     @_abc_1.abstractmethod
     def ExchangeToken(

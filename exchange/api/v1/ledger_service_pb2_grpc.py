@@ -26,8 +26,8 @@ if _version_not_supported:
 
 
 class LedgerServiceStub:
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     def __init__(self, channel):
@@ -49,8 +49,8 @@ class LedgerServiceStub:
 
 
 class LedgerServiceServicer:
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     def ListLedgerEntries(self, request, context):
@@ -61,7 +61,7 @@ class LedgerServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetLedgerBalances(self, request, context):
-        """Returns balances: of a member, of one account, or for an operator of all, the house's too.
+        """Returns the balances of an account or member. An operator can list all, including the venue's.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -89,8 +89,8 @@ def add_LedgerServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class LedgerService:
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     @staticmethod

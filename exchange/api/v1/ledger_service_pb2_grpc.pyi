@@ -27,8 +27,8 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class LedgerServiceStub:
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     @_typing.overload
@@ -38,23 +38,23 @@ class LedgerServiceStub:
     ListLedgerEntries: _grpc.UnaryUnaryMultiCallable[_ledger_service_pb2.ListLedgerEntriesRequest, _ledger_service_pb2.ListLedgerEntriesResponse]
     """Lists an account's ledger entries, newest first. A member reads its own accounts."""
     GetLedgerBalances: _grpc.UnaryUnaryMultiCallable[_ledger_service_pb2.GetLedgerBalancesRequest, _ledger_service_pb2.GetLedgerBalancesResponse]
-    """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
+    """Returns the balances of an account or member. An operator can list all, including the venue's."""
 
 @_typing.type_check_only
 class LedgerServiceAsyncStub(LedgerServiceStub):
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     ListLedgerEntries: _aio.UnaryUnaryMultiCallable[_ledger_service_pb2.ListLedgerEntriesRequest, _ledger_service_pb2.ListLedgerEntriesResponse]  # type: ignore[assignment]
     """Lists an account's ledger entries, newest first. A member reads its own accounts."""
     GetLedgerBalances: _aio.UnaryUnaryMultiCallable[_ledger_service_pb2.GetLedgerBalancesRequest, _ledger_service_pb2.GetLedgerBalancesResponse]  # type: ignore[assignment]
-    """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
+    """Returns the balances of an account or member. An operator can list all, including the venue's."""
 
 class LedgerServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Entries and balances of the ledger. It is a projection of the events: it decides nothing, and what
-    it shows is the effect of events up to the header's log index.
+    """The double-entry ledger. It is derived from the events, up to the log index in the response
+    header.
     """
 
     @_abc_1.abstractmethod
@@ -71,6 +71,6 @@ class LedgerServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _ledger_service_pb2.GetLedgerBalancesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_ledger_service_pb2.GetLedgerBalancesResponse, _abc.Awaitable[_ledger_service_pb2.GetLedgerBalancesResponse]]:
-        """Returns balances: of a member, of one account, or for an operator of all, the house's too."""
+        """Returns the balances of an account or member. An operator can list all, including the venue's."""
 
 def add_LedgerServiceServicer_to_server(servicer: LedgerServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

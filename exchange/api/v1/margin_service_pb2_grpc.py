@@ -26,7 +26,7 @@ if _version_not_supported:
 
 
 class MarginServiceStub:
-    """Operators set; everyone reads.
+    """Margin terms and supplied prices. Operators set them, and anyone can read them.
     """
 
     def __init__(self, channel):
@@ -58,7 +58,7 @@ class MarginServiceStub:
 
 
 class MarginServiceServicer:
-    """Operators set; everyone reads.
+    """Margin terms and supplied prices. Operators set them, and anyone can read them.
     """
 
     def SetMarginTerms(self, request, context):
@@ -76,7 +76,7 @@ class MarginServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetMarks(self, request, context):
-        """Supplies prices that count for `valid_ns`. A row with only a symbol removes them.
+        """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -121,7 +121,7 @@ def add_MarginServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MarginService:
-    """Operators set; everyone reads.
+    """Margin terms and supplied prices. Operators set them, and anyone can read them.
     """
 
     @staticmethod

@@ -30,7 +30,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class MarginServiceStub:
-    """Operators set; everyone reads."""
+    """Margin terms and supplied prices. Operators set them, and anyone can read them."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -41,13 +41,13 @@ class MarginServiceStub:
     ListMarginTerms: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarginTermsRequest, _margin_service_pb2.ListMarginTermsResponse]
     """The margin terms of the instruments named, or else of all that have any."""
     SetMarks: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.SetMarksRequest, _margin_service_pb2.SetMarksResponse]
-    """Supplies prices that count for `valid_ns`. A row with only a symbol removes them."""
+    """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
     ListMarks: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]
     """The marks of the instruments named, or else of all, with any supplied prices."""
 
 @_typing.type_check_only
 class MarginServiceAsyncStub(MarginServiceStub):
-    """Operators set; everyone reads."""
+    """Margin terms and supplied prices. Operators set them, and anyone can read them."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetMarginTerms: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.SetMarginTermsRequest, _margin_service_pb2.SetMarginTermsResponse]  # type: ignore[assignment]
@@ -55,12 +55,12 @@ class MarginServiceAsyncStub(MarginServiceStub):
     ListMarginTerms: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarginTermsRequest, _margin_service_pb2.ListMarginTermsResponse]  # type: ignore[assignment]
     """The margin terms of the instruments named, or else of all that have any."""
     SetMarks: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.SetMarksRequest, _margin_service_pb2.SetMarksResponse]  # type: ignore[assignment]
-    """Supplies prices that count for `valid_ns`. A row with only a symbol removes them."""
+    """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
     ListMarks: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]  # type: ignore[assignment]
     """The marks of the instruments named, or else of all, with any supplied prices."""
 
 class MarginServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Operators set; everyone reads."""
+    """Margin terms and supplied prices. Operators set them, and anyone can read them."""
 
     @_abc_1.abstractmethod
     def SetMarginTerms(
@@ -84,7 +84,7 @@ class MarginServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _margin_service_pb2.SetMarksRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_margin_service_pb2.SetMarksResponse, _abc.Awaitable[_margin_service_pb2.SetMarksResponse]]:
-        """Supplies prices that count for `valid_ns`. A row with only a symbol removes them."""
+        """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
 
     @_abc_1.abstractmethod
     def ListMarks(

@@ -26,8 +26,7 @@ if _version_not_supported:
 
 
 class MarketDataServiceStub:
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
+    """Public order books, trades and trading status, as of the newest applied log entry.
     """
 
     def __init__(self, channel):
@@ -69,8 +68,7 @@ class MarketDataServiceStub:
 
 
 class MarketDataServiceServicer:
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
+    """Public order books, trades and trading status, as of the newest applied log entry.
     """
 
     def GetOrderBook(self, request, context):
@@ -102,14 +100,14 @@ class MarketDataServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetTradingStatus(self, request, context):
-        """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f).
+        """Returns the trading status: phase, auction call and halt (FIX SecurityStatus, f).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SubscribeTradingStatus(self, request, context):
-        """Streams it: a snapshot, then what changed, with notices of what happened.
+        """Streams the trading status: a snapshot, then changes and notices.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -157,8 +155,7 @@ def add_MarketDataServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MarketDataService:
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
+    """Public order books, trades and trading status, as of the newest applied log entry.
     """
 
     @staticmethod

@@ -27,9 +27,7 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class MarketDataServiceStub:
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
-    """
+    """Public order books, trades and trading status, as of the newest applied log entry."""
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -44,15 +42,13 @@ class MarketDataServiceStub:
     ListTrades: _grpc.UnaryUnaryMultiCallable[_market_data_service_pb2.ListTradesRequest, _market_data_service_pb2.ListTradesResponse]
     """Lists trades, newest first."""
     GetTradingStatus: _grpc.UnaryUnaryMultiCallable[_market_data_service_pb2.GetTradingStatusRequest, _market_data_service_pb2.GetTradingStatusResponse]
-    """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+    """Returns the trading status: phase, auction call and halt (FIX SecurityStatus, f)."""
     SubscribeTradingStatus: _grpc.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradingStatusRequest, _market_data_service_pb2.SubscribeTradingStatusResponse]
-    """Streams it: a snapshot, then what changed, with notices of what happened."""
+    """Streams the trading status: a snapshot, then changes and notices."""
 
 @_typing.type_check_only
 class MarketDataServiceAsyncStub(MarketDataServiceStub):
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
-    """
+    """Public order books, trades and trading status, as of the newest applied log entry."""
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetOrderBook: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.GetOrderBookRequest, _market_data_service_pb2.GetOrderBookResponse]  # type: ignore[assignment]
@@ -64,14 +60,12 @@ class MarketDataServiceAsyncStub(MarketDataServiceStub):
     ListTrades: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.ListTradesRequest, _market_data_service_pb2.ListTradesResponse]  # type: ignore[assignment]
     """Lists trades, newest first."""
     GetTradingStatus: _aio.UnaryUnaryMultiCallable[_market_data_service_pb2.GetTradingStatusRequest, _market_data_service_pb2.GetTradingStatusResponse]  # type: ignore[assignment]
-    """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+    """Returns the trading status: phase, auction call and halt (FIX SecurityStatus, f)."""
     SubscribeTradingStatus: _aio.UnaryStreamMultiCallable[_market_data_service_pb2.SubscribeTradingStatusRequest, _market_data_service_pb2.SubscribeTradingStatusResponse]  # type: ignore[assignment]
-    """Streams it: a snapshot, then what changed, with notices of what happened."""
+    """Streams the trading status: a snapshot, then changes and notices."""
 
 class MarketDataServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Order books, trades, and how each instrument trades, as of the newest applied log entry. Needs no
-    member.
-    """
+    """Public order books, trades and trading status, as of the newest applied log entry."""
 
     @_abc_1.abstractmethod
     def GetOrderBook(
@@ -111,7 +105,7 @@ class MarketDataServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _market_data_service_pb2.GetTradingStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_market_data_service_pb2.GetTradingStatusResponse, _abc.Awaitable[_market_data_service_pb2.GetTradingStatusResponse]]:
-        """Returns how instruments trade now: phase, auction call, halt (FIX SecurityStatus, f)."""
+        """Returns the trading status: phase, auction call and halt (FIX SecurityStatus, f)."""
 
     @_abc_1.abstractmethod
     def SubscribeTradingStatus(
@@ -119,6 +113,6 @@ class MarketDataServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _market_data_service_pb2.SubscribeTradingStatusRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_market_data_service_pb2.SubscribeTradingStatusResponse], _abc.AsyncIterator[_market_data_service_pb2.SubscribeTradingStatusResponse]]:
-        """Streams it: a snapshot, then what changed, with notices of what happened."""
+        """Streams the trading status: a snapshot, then changes and notices."""
 
 def add_MarketDataServiceServicer_to_server(servicer: MarketDataServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

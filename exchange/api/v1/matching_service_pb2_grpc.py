@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class MatchingServiceStub:
-    """Operators set; everyone reads.
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
     """
 
     def __init__(self, channel):
@@ -58,7 +59,8 @@ class MatchingServiceStub:
 
 
 class MatchingServiceServicer:
-    """Operators set; everyone reads.
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
     """
 
     def SetMatchingRules(self, request, context):
@@ -121,7 +123,8 @@ def add_MatchingServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MatchingService:
-    """Operators set; everyone reads.
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
     """
 
     @staticmethod

@@ -30,7 +30,9 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class MatchingServiceStub:
-    """Operators set; everyone reads."""
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -47,7 +49,9 @@ class MatchingServiceStub:
 
 @_typing.type_check_only
 class MatchingServiceAsyncStub(MatchingServiceStub):
-    """Operators set; everyone reads."""
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetMatchingRules: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.SetMatchingRulesRequest, _matching_service_pb2.SetMatchingRulesResponse]  # type: ignore[assignment]
@@ -60,7 +64,9 @@ class MatchingServiceAsyncStub(MatchingServiceStub):
     """Uncrosses an IPO's call and starts continuous trading."""
 
 class MatchingServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Operators set; everyone reads."""
+    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
+    read them.
+    """
 
     @_abc_1.abstractmethod
     def SetMatchingRules(

@@ -43,7 +43,7 @@ class OrderServiceStub:
     CancelOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.CancelOrderRequest, _order_service_pb2.CancelOrderResponse]
     """Cancels one order."""
     ReplaceOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.ReplaceOrderRequest, _order_service_pb2.ReplaceOrderResponse]
-    """Changes quantity and/or price of one order."""
+    """Changes the quantity, price or terms of one order."""
     MassCancelOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]
     """Cancels all own open orders that pass the filters."""
     MassQuote: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]
@@ -80,7 +80,7 @@ class OrderServiceAsyncStub(OrderServiceStub):
     CancelOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.CancelOrderRequest, _order_service_pb2.CancelOrderResponse]  # type: ignore[assignment]
     """Cancels one order."""
     ReplaceOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.ReplaceOrderRequest, _order_service_pb2.ReplaceOrderResponse]  # type: ignore[assignment]
-    """Changes quantity and/or price of one order."""
+    """Changes the quantity, price or terms of one order."""
     MassCancelOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]  # type: ignore[assignment]
     """Cancels all own open orders that pass the filters."""
     MassQuote: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]  # type: ignore[assignment]
@@ -132,7 +132,7 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _order_service_pb2.ReplaceOrderRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_order_service_pb2.ReplaceOrderResponse, _abc.Awaitable[_order_service_pb2.ReplaceOrderResponse]]:
-        """Changes quantity and/or price of one order."""
+        """Changes the quantity, price or terms of one order."""
 
     @_abc_1.abstractmethod
     def MassCancelOrders(

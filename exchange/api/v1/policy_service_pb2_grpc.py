@@ -247,7 +247,7 @@ class AccountGateServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetAccountPolicy(self, request, context):
-        """Says what new accounts are.
+        """Returns whether new accounts are cash accounts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -95,7 +95,7 @@ class AccountGateServiceStub:
     SetAccountPolicy: _grpc.UnaryUnaryMultiCallable[_policy_service_pb2.SetAccountPolicyRequest, _policy_service_pb2.SetAccountPolicyResponse]
     """Makes every account that is created from now on a cash account. Needs rules version 10."""
     GetAccountPolicy: _grpc.UnaryUnaryMultiCallable[_policy_service_pb2.GetAccountPolicyRequest, _policy_service_pb2.GetAccountPolicyResponse]
-    """Says what new accounts are."""
+    """Returns whether new accounts are cash accounts."""
 
 @_typing.type_check_only
 class AccountGateServiceAsyncStub(AccountGateServiceStub):
@@ -109,7 +109,7 @@ class AccountGateServiceAsyncStub(AccountGateServiceStub):
     SetAccountPolicy: _aio.UnaryUnaryMultiCallable[_policy_service_pb2.SetAccountPolicyRequest, _policy_service_pb2.SetAccountPolicyResponse]  # type: ignore[assignment]
     """Makes every account that is created from now on a cash account. Needs rules version 10."""
     GetAccountPolicy: _aio.UnaryUnaryMultiCallable[_policy_service_pb2.GetAccountPolicyRequest, _policy_service_pb2.GetAccountPolicyResponse]  # type: ignore[assignment]
-    """Says what new accounts are."""
+    """Returns whether new accounts are cash accounts."""
 
 class AccountGateServiceServicer(metaclass=_abc_1.ABCMeta):
     """The KYC status of accounts. Only an approved or unmanaged account trades and withdraws."""
@@ -144,6 +144,6 @@ class AccountGateServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _policy_service_pb2.GetAccountPolicyRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_policy_service_pb2.GetAccountPolicyResponse, _abc.Awaitable[_policy_service_pb2.GetAccountPolicyResponse]]:
-        """Says what new accounts are."""
+        """Returns whether new accounts are cash accounts."""
 
 def add_AccountGateServiceServicer_to_server(servicer: AccountGateServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

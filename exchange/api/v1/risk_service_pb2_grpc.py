@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class RiskServiceStub:
-    """Commands need an operator; a member reads its own portfolios.
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
     """
 
     def __init__(self, channel):
@@ -103,11 +104,12 @@ class RiskServiceStub:
 
 
 class RiskServiceServicer:
-    """Commands need an operator; a member reads its own portfolios.
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
     """
 
     def SetAccountLimits(self, request, context):
-        """Replaces all limits of an account; zeros take them away (RULEBOOK R8). Judges new orders.
+        """Replaces all limits of an account; 0 removes a limit. They apply to new orders (RULEBOOK R8).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -149,7 +151,7 @@ class RiskServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def AdjustCash(self, request, context):
-        """Records money that comes to an account or leaves it; never more than it can spare.
+        """Records a cash deposit, or a withdrawal of at most the withdrawable amount.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -163,7 +165,7 @@ class RiskServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def BustTrade(self, request, context):
-        """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4).
+        """Reverses a trade of this trading day. Its orders are not reinstated (RULEBOOK R9.4).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -177,7 +179,8 @@ class RiskServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def EmergencyClose(self, request, context):
-        """Rejects all, cancels all, ends all sessions, closes the market, dumps the state (RULEBOOK R9.3).
+        """Rejects new orders, cancels all orders, ends all sessions, closes the market and takes a
+        snapshot (RULEBOOK R9.3).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -191,7 +194,7 @@ class RiskServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetPortfolio(self, request, context):
-        """Money, holdings, results, reservations and limits of the accounts of a member.
+        """Returns the balances, holdings, P&L, reservations and limits of a member's accounts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -274,7 +277,8 @@ def add_RiskServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class RiskService:
-    """Commands need an operator; a member reads its own portfolios.
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
     """
 
     @staticmethod

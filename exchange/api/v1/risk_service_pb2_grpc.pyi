@@ -31,14 +31,16 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class RiskServiceStub:
-    """Commands need an operator; a member reads its own portfolios."""
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> RiskServiceAsyncStub: ...
     SetAccountLimits: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.SetAccountLimitsRequest, _risk_service_pb2.SetAccountLimitsResponse]
-    """Replaces all limits of an account; zeros take them away (RULEBOOK R8). Judges new orders."""
+    """Replaces all limits of an account; 0 removes a limit. They apply to new orders (RULEBOOK R8)."""
     SetMemberLimits: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.SetMemberLimitsRequest, _risk_service_pb2.SetMemberLimitsResponse]
     """Replaces the order rates and the fee tier of a member (RULEBOOK R8.5)."""
     SetFeeSchedule: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.SetFeeScheduleRequest, _risk_service_pb2.SetFeeScheduleResponse]
@@ -50,27 +52,31 @@ class RiskServiceStub:
     RemoveRestriction: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.RemoveRestrictionRequest, _risk_service_pb2.RemoveRestrictionResponse]
     """Takes a row off the restricted list."""
     AdjustCash: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustCashRequest, _risk_service_pb2.AdjustCashResponse]
-    """Records money that comes to an account or leaves it; never more than it can spare."""
+    """Records a cash deposit, or a withdrawal of at most the withdrawable amount."""
     AdjustPosition: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustPositionRequest, _risk_service_pb2.AdjustPositionResponse]
     """Records a deposit or withdrawal of securities."""
     BustTrade: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.BustTradeRequest, _risk_service_pb2.BustTradeResponse]
-    """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4)."""
+    """Reverses a trade of this trading day. Its orders are not reinstated (RULEBOOK R9.4)."""
     CorrectTrade: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.CorrectTradeRequest, _risk_service_pb2.CorrectTradeResponse]
     """Gives a trade of this trading day another price or quantity (RULEBOOK R9.4)."""
     EmergencyClose: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.EmergencyCloseRequest, _risk_service_pb2.EmergencyCloseResponse]
-    """Rejects all, cancels all, ends all sessions, closes the market, dumps the state (RULEBOOK R9.3)."""
+    """Rejects new orders, cancels all orders, ends all sessions, closes the market and takes a
+    snapshot (RULEBOOK R9.3).
+    """
     GetRiskSettings: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.GetRiskSettingsRequest, _risk_service_pb2.GetRiskSettingsResponse]
     """Limits, fees, volumes and the restricted list."""
     GetPortfolio: _grpc.UnaryUnaryMultiCallable[_risk_service_pb2.GetPortfolioRequest, _risk_service_pb2.GetPortfolioResponse]
-    """Money, holdings, results, reservations and limits of the accounts of a member."""
+    """Returns the balances, holdings, P&L, reservations and limits of a member's accounts."""
 
 @_typing.type_check_only
 class RiskServiceAsyncStub(RiskServiceStub):
-    """Commands need an operator; a member reads its own portfolios."""
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetAccountLimits: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.SetAccountLimitsRequest, _risk_service_pb2.SetAccountLimitsResponse]  # type: ignore[assignment]
-    """Replaces all limits of an account; zeros take them away (RULEBOOK R8). Judges new orders."""
+    """Replaces all limits of an account; 0 removes a limit. They apply to new orders (RULEBOOK R8)."""
     SetMemberLimits: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.SetMemberLimitsRequest, _risk_service_pb2.SetMemberLimitsResponse]  # type: ignore[assignment]
     """Replaces the order rates and the fee tier of a member (RULEBOOK R8.5)."""
     SetFeeSchedule: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.SetFeeScheduleRequest, _risk_service_pb2.SetFeeScheduleResponse]  # type: ignore[assignment]
@@ -82,22 +88,26 @@ class RiskServiceAsyncStub(RiskServiceStub):
     RemoveRestriction: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.RemoveRestrictionRequest, _risk_service_pb2.RemoveRestrictionResponse]  # type: ignore[assignment]
     """Takes a row off the restricted list."""
     AdjustCash: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustCashRequest, _risk_service_pb2.AdjustCashResponse]  # type: ignore[assignment]
-    """Records money that comes to an account or leaves it; never more than it can spare."""
+    """Records a cash deposit, or a withdrawal of at most the withdrawable amount."""
     AdjustPosition: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.AdjustPositionRequest, _risk_service_pb2.AdjustPositionResponse]  # type: ignore[assignment]
     """Records a deposit or withdrawal of securities."""
     BustTrade: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.BustTradeRequest, _risk_service_pb2.BustTradeResponse]  # type: ignore[assignment]
-    """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4)."""
+    """Reverses a trade of this trading day. Its orders are not reinstated (RULEBOOK R9.4)."""
     CorrectTrade: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.CorrectTradeRequest, _risk_service_pb2.CorrectTradeResponse]  # type: ignore[assignment]
     """Gives a trade of this trading day another price or quantity (RULEBOOK R9.4)."""
     EmergencyClose: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.EmergencyCloseRequest, _risk_service_pb2.EmergencyCloseResponse]  # type: ignore[assignment]
-    """Rejects all, cancels all, ends all sessions, closes the market, dumps the state (RULEBOOK R9.3)."""
+    """Rejects new orders, cancels all orders, ends all sessions, closes the market and takes a
+    snapshot (RULEBOOK R9.3).
+    """
     GetRiskSettings: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.GetRiskSettingsRequest, _risk_service_pb2.GetRiskSettingsResponse]  # type: ignore[assignment]
     """Limits, fees, volumes and the restricted list."""
     GetPortfolio: _aio.UnaryUnaryMultiCallable[_risk_service_pb2.GetPortfolioRequest, _risk_service_pb2.GetPortfolioResponse]  # type: ignore[assignment]
-    """Money, holdings, results, reservations and limits of the accounts of a member."""
+    """Returns the balances, holdings, P&L, reservations and limits of a member's accounts."""
 
 class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Commands need an operator; a member reads its own portfolios."""
+    """Limits, fees, balances and trade corrections. Commands are for staff, and a member can read its
+    own portfolios.
+    """
 
     @_abc_1.abstractmethod
     def SetAccountLimits(
@@ -105,7 +115,7 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.SetAccountLimitsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.SetAccountLimitsResponse, _abc.Awaitable[_risk_service_pb2.SetAccountLimitsResponse]]:
-        """Replaces all limits of an account; zeros take them away (RULEBOOK R8). Judges new orders."""
+        """Replaces all limits of an account; 0 removes a limit. They apply to new orders (RULEBOOK R8)."""
 
     @_abc_1.abstractmethod
     def SetMemberLimits(
@@ -153,7 +163,7 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.AdjustCashRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.AdjustCashResponse, _abc.Awaitable[_risk_service_pb2.AdjustCashResponse]]:
-        """Records money that comes to an account or leaves it; never more than it can spare."""
+        """Records a cash deposit, or a withdrawal of at most the withdrawable amount."""
 
     @_abc_1.abstractmethod
     def AdjustPosition(
@@ -169,7 +179,7 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.BustTradeRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.BustTradeResponse, _abc.Awaitable[_risk_service_pb2.BustTradeResponse]]:
-        """Undoes a trade of this trading day; its orders stay (RULEBOOK R9.4)."""
+        """Reverses a trade of this trading day. Its orders are not reinstated (RULEBOOK R9.4)."""
 
     @_abc_1.abstractmethod
     def CorrectTrade(
@@ -185,7 +195,9 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.EmergencyCloseRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.EmergencyCloseResponse, _abc.Awaitable[_risk_service_pb2.EmergencyCloseResponse]]:
-        """Rejects all, cancels all, ends all sessions, closes the market, dumps the state (RULEBOOK R9.3)."""
+        """Rejects new orders, cancels all orders, ends all sessions, closes the market and takes a
+        snapshot (RULEBOOK R9.3).
+        """
 
     @_abc_1.abstractmethod
     def GetRiskSettings(
@@ -201,6 +213,6 @@ class RiskServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _risk_service_pb2.GetPortfolioRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_risk_service_pb2.GetPortfolioResponse, _abc.Awaitable[_risk_service_pb2.GetPortfolioResponse]]:
-        """Money, holdings, results, reservations and limits of the accounts of a member."""
+        """Returns the balances, holdings, P&L, reservations and limits of a member's accounts."""
 
 def add_RiskServiceServicer_to_server(servicer: RiskServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

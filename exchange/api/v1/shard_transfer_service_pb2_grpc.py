@@ -126,8 +126,8 @@ class ShardTransferServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def RepairFunds(self, request, context):
-        """Books again the side of transfers that a fork of this shard's history lost: the debit if this
-        is `from_shard`, the credit if it is `to_shard`. For services.
+        """Rebooks the side of transfers that this shard lost in a restore or DR promotion: the debit if
+        it is `from_shard`, the credit if it is `to_shard`. For services.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -155,7 +155,8 @@ class ShardTransferServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ExportSymbol(self, request, context):
-        """Puts a symbol into the records of a parcel. For services.
+        """Exports a symbol with its orders and positions into a set of records, called a parcel. For
+        services.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -170,7 +171,7 @@ class ShardTransferServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ImportSymbol(self, request, context):
-        """Takes a symbol from the records of a parcel. For services.
+        """Imports a symbol from the records of a parcel. For services.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

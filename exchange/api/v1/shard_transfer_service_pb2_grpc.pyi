@@ -44,8 +44,8 @@ class ShardTransferServiceStub:
     For services, which must send an account's debits in order.
     """
     RepairFunds: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.RepairFundsRequest, _shard_transfer_service_pb2.RepairFundsResponse]
-    """Books again the side of transfers that a fork of this shard's history lost: the debit if this
-    is `from_shard`, the credit if it is `to_shard`. For services.
+    """Rebooks the side of transfers that this shard lost in a restore or DR promotion: the debit if
+    it is `from_shard`, the credit if it is `to_shard`. For services.
     """
     RepairPosition: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.RepairPositionRequest, _shard_transfer_service_pb2.RepairPositionResponse]
     """Takes back a position that a move brought here although its trades were lost. For services."""
@@ -54,13 +54,15 @@ class ShardTransferServiceStub:
     ListMoves: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ListMovesRequest, _shard_transfer_service_pb2.ListMovesResponse]
     """Lists the last move of each symbol, on the home shard."""
     ExportSymbol: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ExportSymbolRequest, _shard_transfer_service_pb2.ExportSymbolResponse]
-    """Puts a symbol into the records of a parcel. For services."""
+    """Exports a symbol with its orders and positions into a set of records, called a parcel. For
+    services.
+    """
     UpdateParcel: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.UpdateParcelRequest, _shard_transfer_service_pb2.UpdateParcelResponse]
     """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
     one, the call fails with that reason and the others still take effect.
     """
     ImportSymbol: _grpc.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ImportSymbolRequest, _shard_transfer_service_pb2.ImportSymbolResponse]
-    """Takes a symbol from the records of a parcel. For services."""
+    """Imports a symbol from the records of a parcel. For services."""
 
 @_typing.type_check_only
 class ShardTransferServiceAsyncStub(ShardTransferServiceStub):
@@ -78,8 +80,8 @@ class ShardTransferServiceAsyncStub(ShardTransferServiceStub):
     For services, which must send an account's debits in order.
     """
     RepairFunds: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.RepairFundsRequest, _shard_transfer_service_pb2.RepairFundsResponse]  # type: ignore[assignment]
-    """Books again the side of transfers that a fork of this shard's history lost: the debit if this
-    is `from_shard`, the credit if it is `to_shard`. For services.
+    """Rebooks the side of transfers that this shard lost in a restore or DR promotion: the debit if
+    it is `from_shard`, the credit if it is `to_shard`. For services.
     """
     RepairPosition: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.RepairPositionRequest, _shard_transfer_service_pb2.RepairPositionResponse]  # type: ignore[assignment]
     """Takes back a position that a move brought here although its trades were lost. For services."""
@@ -88,13 +90,15 @@ class ShardTransferServiceAsyncStub(ShardTransferServiceStub):
     ListMoves: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ListMovesRequest, _shard_transfer_service_pb2.ListMovesResponse]  # type: ignore[assignment]
     """Lists the last move of each symbol, on the home shard."""
     ExportSymbol: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ExportSymbolRequest, _shard_transfer_service_pb2.ExportSymbolResponse]  # type: ignore[assignment]
-    """Puts a symbol into the records of a parcel. For services."""
+    """Exports a symbol with its orders and positions into a set of records, called a parcel. For
+    services.
+    """
     UpdateParcel: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.UpdateParcelRequest, _shard_transfer_service_pb2.UpdateParcelResponse]  # type: ignore[assignment]
     """Writes or deletes records of a parcel, in one log entry. For services. If the engine refuses
     one, the call fails with that reason and the others still take effect.
     """
     ImportSymbol: _aio.UnaryUnaryMultiCallable[_shard_transfer_service_pb2.ImportSymbolRequest, _shard_transfer_service_pb2.ImportSymbolResponse]  # type: ignore[assignment]
-    """Takes a symbol from the records of a parcel. For services."""
+    """Imports a symbol from the records of a parcel. For services."""
 
 class ShardTransferServiceServicer(metaclass=_abc_1.ABCMeta):
     """A transfer debits its shard at once; the `shards` service then credits the other."""
@@ -139,8 +143,8 @@ class ShardTransferServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _shard_transfer_service_pb2.RepairFundsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_shard_transfer_service_pb2.RepairFundsResponse, _abc.Awaitable[_shard_transfer_service_pb2.RepairFundsResponse]]:
-        """Books again the side of transfers that a fork of this shard's history lost: the debit if this
-        is `from_shard`, the credit if it is `to_shard`. For services.
+        """Rebooks the side of transfers that this shard lost in a restore or DR promotion: the debit if
+        it is `from_shard`, the credit if it is `to_shard`. For services.
         """
 
     @_abc_1.abstractmethod
@@ -173,7 +177,9 @@ class ShardTransferServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _shard_transfer_service_pb2.ExportSymbolRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_shard_transfer_service_pb2.ExportSymbolResponse, _abc.Awaitable[_shard_transfer_service_pb2.ExportSymbolResponse]]:
-        """Puts a symbol into the records of a parcel. For services."""
+        """Exports a symbol with its orders and positions into a set of records, called a parcel. For
+        services.
+        """
 
     @_abc_1.abstractmethod
     def UpdateParcel(
@@ -191,6 +197,6 @@ class ShardTransferServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _shard_transfer_service_pb2.ImportSymbolRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_shard_transfer_service_pb2.ImportSymbolResponse, _abc.Awaitable[_shard_transfer_service_pb2.ImportSymbolResponse]]:
-        """Takes a symbol from the records of a parcel. For services."""
+        """Imports a symbol from the records of a parcel. For services."""
 
 def add_ShardTransferServiceServicer_to_server(servicer: ShardTransferServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

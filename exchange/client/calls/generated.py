@@ -200,7 +200,7 @@ class PlainCalls(ReferenceDataCalls):
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> admin_service_pb2.SplitInstrumentResponse:
-        """Of `den` units of a closed instrument make `num`; its open orders are canceled."""
+        """Split a closed instrument so that `den` units become `num`, and cancel its orders."""
         request = admin_service_pb2.SplitInstrumentRequest(
             symbol=symbol,
             num=num,
@@ -259,7 +259,7 @@ class PlainCalls(ReferenceDataCalls):
     async def list_members(
         self,
     ) -> list[admin_service_pb2.Member]:
-        """All members, by member_id; each with its first accounts (`list_accounts` gives all)."""
+        """List all members, each with its first 20 accounts; `list_accounts` returns all."""
         request = admin_service_pb2.ListMembersRequest(
         )
         return await self.rows(request)
@@ -319,7 +319,7 @@ class PlainCalls(ReferenceDataCalls):
         self,
         member: str = "",
     ) -> list[admin_service_pb2.Account]:
-        """Accounts of a member, "" = of all, by account_id. NotFoundError: no such member."""
+        """List a member's accounts, or all with "". Raises NotFoundError for an unknown member."""
         request = admin_service_pb2.ListAccountsRequest(
             member=member,
         )
@@ -331,7 +331,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         request_id: str | None = None,
     ) -> admin_service_pb2.OpenSessionResponse:
-        """Open the trading session of one instrument; "" = of all that are closed."""
+        """Open the trading session of one instrument, or with "" of all closed instruments."""
         request = admin_service_pb2.OpenSessionRequest(
             symbol=symbol,
             request_id=request_id,
@@ -345,7 +345,7 @@ class PlainCalls(ReferenceDataCalls):
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> admin_service_pb2.CloseSessionResponse:
-        """Close the trading session of one instrument; "" = the market: the trading day ends."""
+        """Close one instrument's session. With "", close the market and end the trading day."""
         request = admin_service_pb2.CloseSessionRequest(
             symbol=symbol,
             validate_only=validate_only,
@@ -417,7 +417,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         request_id: str | None = None,
     ) -> admin_service_pb2.ReleaseKillSwitchResponse:
-        """Take orders of the target again."""
+        """Release a kill switch, so that the target's orders are accepted again."""
         request = admin_service_pb2.ReleaseKillSwitchRequest(
             target=target,
             reason=reason,
@@ -510,7 +510,7 @@ class PlainCalls(ReferenceDataCalls):
         self,
         symbol: str,
     ) -> admin_service_pb2.GetTradingStateResponse:
-        """The call, the trading rules and the schedule of an instrument."""
+        """Return an instrument's phase, auction state, trading rules and schedule."""
         request = admin_service_pb2.GetTradingStateRequest(
             symbol=symbol,
         )
@@ -648,7 +648,7 @@ class PlainCalls(ReferenceDataCalls):
     async def dr_status(
         self,
     ) -> cluster_service_pb2.GetDrStatusResponse:
-        """How far the dr node is, as the node that answers knows it."""
+        """Return the DR node's replication lag, as seen by the answering node."""
         request = cluster_service_pb2.GetDrStatusRequest(
         )
         return cast("cluster_service_pb2.GetDrStatusResponse", await self.call(request))
@@ -767,7 +767,7 @@ class PlainCalls(ReferenceDataCalls):
         self,
         symbol: str,
     ) -> dark_service_pb2.GetDarkBookResponse:
-        """Rules, next crossing session and the indications that stand.
+        """Return a dark book's rules, next crossing session and active indications of interest.
 
         Raises NotFoundError if there is no such instrument.
         """
@@ -783,12 +783,12 @@ class PlainCalls(ReferenceDataCalls):
         *,
         limit: int = 0,
     ) -> list[ledger_service_pb2.LedgerEntry]:
-        """What moved an account, newest first; at most `limit`, 0 = all that is kept.
+        """List an account's ledger entries, newest first.
 
         Args:
-            member: whose; "" = the caller's own.
-            account: which; "" = the first one.
-            limit: the pages are fetched as needed.
+            member: the account's owner; "" = the caller.
+            account: "" = the member's first account.
+            limit: maximum number of entries; 0 = all that are retained.
         """
         request = ledger_service_pb2.ListLedgerEntriesRequest(
             member=member,
@@ -801,10 +801,10 @@ class PlainCalls(ReferenceDataCalls):
         member: str = "",
         account: str = "",
     ) -> ledger_service_pb2.GetLedgerBalancesResponse:
-        """Balances other than zero: of an account, a member, or (an operator) of everybody.
+        """Return the non-zero balances of an account or member, or for an operator of everybody.
 
-        All pages in one answer; its header and `seq` are of the first. While there is trading, each
-        page is of its own moment.
+        All pages are merged into one response, with the header and `seq` of the first. During
+        trading, the pages may reflect different moments.
         """
         request = ledger_service_pb2.GetLedgerBalancesRequest(
             member=member,
@@ -845,7 +845,7 @@ class PlainCalls(ReferenceDataCalls):
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> margin_service_pb2.SetMarksResponse:
-        """Supplies prices that count for `valid_ns`. A row with only a symbol removes them."""
+        """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
         request = margin_service_pb2.SetMarksRequest(
             marks=marks,
             valid_ns=valid_ns,
@@ -899,7 +899,7 @@ class PlainCalls(ReferenceDataCalls):
         self,
         *symbols: str,
     ) -> list[market_data_service_pb2.TradingStatus]:
-        """How instruments trade now: phase, auction call, halt; no symbol = all.
+        """Return the phase, auction call and halt of the instruments named, or else of all.
 
         Raises NotFoundError if there is no such instrument.
         """
@@ -970,7 +970,7 @@ class PlainCalls(ReferenceDataCalls):
         self,
         order_id: int,
     ) -> market_product_service_pb2.GetQueuePositionResponse:
-        """Where an own order stands. Raises NotFoundError unless it is displayed."""
+        """Return an order's queue position. Raises NotFoundError unless it is displayed."""
         request = market_product_service_pb2.GetQueuePositionRequest(
             order_id=order_id,
         )
@@ -1085,11 +1085,11 @@ class PlainCalls(ReferenceDataCalls):
         Args:
             cl_ord_id: "" = by order_id.
             order_id: 0 = by cl_ord_id.
-            member: whose; only an operator may name another.
+            member: the order's owner; only an operator may name another member.
 
         Raises:
             NotFoundError: there is no such order.
-            ClientError: errors.py.
+            ClientError: any other failure.
         """
         request = order_service_pb2.GetOrderRequest(
             cl_ord_id=cl_ord_id,
@@ -1113,9 +1113,9 @@ class PlainCalls(ReferenceDataCalls):
         Args:
             symbol: "" = any.
             live_only: only those that can still trade.
-            member: whose; for an operator "" = of all.
+            member: the orders' owner; for an operator, "" = all members.
             account: only this account of the member; "" = any.
-            limit: at most so many; 0 = all.
+            limit: maximum number of orders; 0 = all.
         """
         request = order_service_pb2.ListOrdersRequest(
             symbol=symbol,
@@ -1133,7 +1133,7 @@ class PlainCalls(ReferenceDataCalls):
     ) -> list[order_service_pb2.Position]:
         """Positions other than zero, by account and instrument; `member` as in list_orders.
 
-        The pages are fetched one after another: while there is trading, each is of its own moment.
+        Pages are fetched in turn, so during trading they may reflect different moments.
         """
         request = order_service_pb2.GetPositionsRequest(
             account=account,
@@ -1518,7 +1518,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         request_id: str | None = None,
     ) -> risk_service_pb2.SetAccountLimitsResponse:
-        """Replace all limits of an account (RULEBOOK R8); zeros take them away."""
+        """Replace all limits of an account (RULEBOOK R8); 0 removes a limit."""
         request = risk_service_pb2.SetAccountLimitsRequest(
             member=member,
             account=account,
@@ -1562,7 +1562,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         request_id: str | None = None,
     ) -> risk_service_pb2.SetAverageDailyVolumeResponse:
-        """Set the volume that R8.10 measures orders by; 0 = unknown."""
+        """Set the average daily volume for the `adv_bp` limit (RULEBOOK R8.10); 0 = unknown."""
         request = risk_service_pb2.SetAverageDailyVolumeRequest(
             symbol=symbol,
             adv_qty=await self._qty_units(symbol, adv_qty),
@@ -1668,7 +1668,7 @@ class PlainCalls(ReferenceDataCalls):
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> risk_service_pb2.EmergencyCloseResponse:
-        """Reject all, cancel all, end all sessions, close, dump the state (RULEBOOK R9.3)."""
+        """Block and cancel all orders, end all sessions and close the market (RULEBOOK R9.3)."""
         request = risk_service_pb2.EmergencyCloseRequest(
             reason=reason,
             validate_only=validate_only,
@@ -1728,7 +1728,7 @@ class PlainCalls(ReferenceDataCalls):
         member: str = "",
         account: str = "",
     ) -> list[shard_transfer_service_pb2.FundsInFlight]:
-        """As `funds_in_flight`, for a client of one shard."""
+        """List this shard's transfers to other shards whose credit is not confirmed yet."""
         request = shard_transfer_service_pb2.ListFundsInFlightRequest(
             member=member,
             account=account,
