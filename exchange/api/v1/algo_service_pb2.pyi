@@ -11,7 +11,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ParentOrder(_message.Message):
-    __slots__ = ("parent_id", "member", "account", "symbol", "side", "strategy", "state", "qty", "filled_qty", "working_qty", "remaining_qty", "limit", "avg_price", "note", "start_time", "end_time")
+    __slots__ = ("parent_id", "member", "account", "symbol", "side", "strategy", "state", "qty", "filled_qty", "working_qty", "remaining_qty", "limit", "avg_price", "note", "start_time", "end_time", "filled_value")
     PARENT_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
@@ -28,6 +28,7 @@ class ParentOrder(_message.Message):
     NOTE_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
     END_TIME_FIELD_NUMBER: _ClassVar[int]
+    FILLED_VALUE_FIELD_NUMBER: _ClassVar[int]
     parent_id: str
     member: str
     account: str
@@ -44,7 +45,8 @@ class ParentOrder(_message.Message):
     note: str
     start_time: _timestamp_pb2.Timestamp
     end_time: _timestamp_pb2.Timestamp
-    def __init__(self, parent_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., strategy: _Optional[str] = ..., state: _Optional[str] = ..., qty: _Optional[str] = ..., filled_qty: _Optional[str] = ..., working_qty: _Optional[str] = ..., remaining_qty: _Optional[str] = ..., limit: _Optional[str] = ..., avg_price: _Optional[str] = ..., note: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    filled_value: str
+    def __init__(self, parent_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., strategy: _Optional[str] = ..., state: _Optional[str] = ..., qty: _Optional[str] = ..., filled_qty: _Optional[str] = ..., working_qty: _Optional[str] = ..., remaining_qty: _Optional[str] = ..., limit: _Optional[str] = ..., avg_price: _Optional[str] = ..., note: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., filled_value: _Optional[str] = ...) -> None: ...
 
 class ChildOrder(_message.Message):
     __slots__ = ("cl_ord_id", "venue", "qty", "price", "filled_qty", "outcome", "reason", "time")
@@ -161,7 +163,7 @@ class MakerObligation(_message.Message):
     def __init__(self, member: _Optional[str] = ..., symbol: _Optional[str] = ..., max_spread_bp: _Optional[float] = ..., min_qty: _Optional[str] = ..., min_presence: _Optional[float] = ..., samples: _Optional[int] = ..., presence: _Optional[float] = ..., two_sided: _Optional[float] = ..., spread_bp: _Optional[float] = ..., qty: _Optional[str] = ..., met: _Optional[bool] = ...) -> None: ...
 
 class SubmitParentRequest(_message.Message):
-    __slots__ = ("request_id", "symbol", "side", "qty", "strategy", "limit", "duration", "interval", "participation", "urgency", "display_qty", "variance", "account", "passive", "time_in_force")
+    __slots__ = ("request_id", "symbol", "side", "qty", "strategy", "limit", "duration", "interval", "participation", "urgency", "display_qty", "variance", "account", "passive", "time_in_force", "source")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     SIDE_FIELD_NUMBER: _ClassVar[int]
@@ -177,6 +179,7 @@ class SubmitParentRequest(_message.Message):
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     PASSIVE_FIELD_NUMBER: _ClassVar[int]
     TIME_IN_FORCE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     symbol: str
     side: str
@@ -192,13 +195,16 @@ class SubmitParentRequest(_message.Message):
     account: str
     passive: str
     time_in_force: str
-    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., qty: _Optional[str] = ..., strategy: _Optional[str] = ..., limit: _Optional[str] = ..., duration: _Optional[str] = ..., interval: _Optional[str] = ..., participation: _Optional[str] = ..., urgency: _Optional[str] = ..., display_qty: _Optional[str] = ..., variance: _Optional[str] = ..., account: _Optional[str] = ..., passive: _Optional[str] = ..., time_in_force: _Optional[str] = ...) -> None: ...
+    source: str
+    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., qty: _Optional[str] = ..., strategy: _Optional[str] = ..., limit: _Optional[str] = ..., duration: _Optional[str] = ..., interval: _Optional[str] = ..., participation: _Optional[str] = ..., urgency: _Optional[str] = ..., display_qty: _Optional[str] = ..., variance: _Optional[str] = ..., account: _Optional[str] = ..., passive: _Optional[str] = ..., time_in_force: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
 
 class SubmitParentResponse(_message.Message):
-    __slots__ = ("parent",)
+    __slots__ = ("parent", "poss_dup")
     PARENT_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
     parent: ParentOrder
-    def __init__(self, parent: _Optional[_Union[ParentOrder, _Mapping]] = ...) -> None: ...
+    poss_dup: bool
+    def __init__(self, parent: _Optional[_Union[ParentOrder, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class AmendParentRequest(_message.Message):
     __slots__ = ("parent_id", "request_id", "qty", "limit", "duration", "participation")

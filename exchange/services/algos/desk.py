@@ -47,7 +47,13 @@ AWAY_SELL_TICKS_MIN = 10
 
 
 class Ticket(msgspec.Struct):
-    """A parent with its owner, the terms as typed, and the event after which it arrived."""
+    """A parent with its owner, the terms as typed, and the event after which it arrived.
+
+    Attributes:
+        source: the session that sent it; "" if unknown.
+        trading_day: the last day for which its request id is taken; 0 = for ever.
+        request_key: the same for all parents that have had its request id.
+    """
 
     parent: Parent
     owner: Principal
@@ -57,6 +63,9 @@ class Ticket(msgspec.Struct):
     digest: str
     seq: int
     amendments: list[str] = msgspec.field(default_factory=list)
+    source: str = ""
+    trading_day: int = 0
+    request_key: str = ""
 
 
 @dataclass
@@ -99,12 +108,12 @@ class Desk:
         if parent.is_done:
             self._finished.append(parent.id)
             return
-        if (shard := self._shard(job.ticket)) not in self._caught_up:
+        if (shard := self.shard(job.ticket)) not in self._caught_up:
             self._caught_up[shard] = asyncio.Event()
             self._ctx.spawn(self._watch(shard, job.ticket.seq))
         self._ctx.spawn(self._run(job))
 
-    def _shard(self, ticket: Ticket) -> Shard:
+    def shard(self, ticket: Ticket) -> Shard:
         """Where a parent arrived. Its `seq` is of that shard."""
         number = local_id(ticket.instrument_id)[0]
         return next(shard for shard in self._ctx.shards if shard.number == number)
@@ -136,7 +145,7 @@ class Desk:
     async def _run(self, job: Job) -> None:
         ticket, parent = job.ticket, job.ticket.parent
         feed, seen = self.markets.feeds[ticket.instrument_id], None
-        shard = self._shard(ticket)
+        shard = self.shard(ticket)
         await shard.loaded()
         if job.version:  # recovered: a split or kill switch during the outage comes first
             await self._caught_up[shard].wait()
@@ -204,7 +213,7 @@ class Desk:
 
     async def _work(self, job: Job, child: Child, *, is_new: bool) -> None:
         ticket, instrument = job.ticket, self.instrument(job.ticket)
-        names, shard = (ticket.owner.member, ticket.account), self._shard(ticket)
+        names, shard = (ticket.owner.member, ticket.account), self.shard(ticket)
         account = self._accounts.setdefault(names, Account(*names))
         broker = Broker(
             self._ctx,
@@ -275,7 +284,7 @@ class Desk:
         return found.account_id if found and found.independent else 0
 
     def _jobs_of(self, shard: Shard) -> list[Job]:
-        return [job for job in self.jobs.values() if self._shard(job.ticket) is shard]
+        return [job for job in self.jobs.values() if self.shard(job.ticket) is shard]
 
     def _on_event(self, shard: Shard, seq: int, event: object) -> None:
         if isinstance(event, InstrumentSplit):

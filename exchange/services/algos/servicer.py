@@ -13,6 +13,7 @@ from typing import Any
 from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
+from exchange.model.decimals import decimal_text
 from exchange.model.enums import InstrumentStatus
 from exchange.model.instrument import Instrument
 from exchange.model.price_scale import shown_price
@@ -28,15 +29,17 @@ from exchange.services.algos.execution.router import LIT
 from exchange.services.algos.execution.terms import DAY_NS, TEXT_MAX, parse_terms, strategy_of
 from exchange.services.algos.making.obligations import Obligations
 from exchange.services.algos.units import SIDE_NAMES, qty_text
-from exchange.services.runtime import Context, Principal
+from exchange.services.runtime import Context, Principal, Shard
 
 LIVE_MAX = 5000
 ACCOUNT_LIVE_MAX = 20
 """Live parents of an independent account. They do not count against its member's limit."""
 ROWS_MAX = 1000
 AMENDMENTS_KEPT = 16
+RETRY_HORIZON_NS = 300 * NS_PER_S
+"""No request id expires sooner, so a retry is safe across a day end."""
 CURVE_BUCKET = "5m"
-_NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account"})
+_NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account", "source"})
 
 
 class AlgoServicer:
@@ -52,15 +55,16 @@ class AlgoServicer:
         who, desk = call.principal, self._desk
         if not 0 < len(request.request_id) <= TEXT_MAX:
             raise invalid("request_id", f"must have 1 to {TEXT_MAX} characters")
+        if len(request.source) > TEXT_MAX:
+            raise invalid("source", f"must have at most {TEXT_MAX} characters")
         instrument = await self._instrument(request.symbol)
         account, given = await self._account(who, request.account), _given(request)
-        key = _digest(who.member, who.account, request.request_id)
+        request_key = _digest(who.member, who.account, request.request_id)
         digest = _digest(instrument.instrument_id, account, given)
         volumes = await self._volumes(instrument, request.strategy, time.time_ns())
-        seq = (await self._ctx.shard_of(instrument.symbol).client.status()).last_seq
-        ticket = await desk.archive.get("parents", key, Ticket)
-        if key in desk.jobs:
-            ticket = desk.jobs[key].ticket
+        seq, today = await _present(self._ctx.shard_of(instrument.symbol))
+        key, ticket = await self._holder(request_key)
+        is_retry = ticket is not None
         if ticket is None:
             self._check_capacity(who.member, account)
             now = time.time_ns()
@@ -69,6 +73,9 @@ class AlgoServicer:
             )
             owner = Principal(member=who.member, user=who.user, role=who.role, account=who.account)
             ticket = Ticket(parent, owner, account, instrument.instrument_id, given, digest, seq)
+            ticket.source, ticket.request_key = request.source, request_key
+            if parent.terms.strategy == "route" and not request.source:  # FIX dates its own ids
+                ticket.trading_day = today
             desk.start(Job(ticket))
             self._ctx.audit("action", who, "SubmitParent", f"{key} {instrument.symbol} {given}")
         elif ticket.digest != digest:
@@ -76,9 +83,14 @@ class AlgoServicer:
                 "ALREADY_EXISTS",
                 f"request_id {request.request_id!r} started parent {key} with other terms",
             )
+        elif request.source and ticket.source not in {"", request.source}:
+            raise ClientFault(
+                "ALREADY_EXISTS",
+                f"request_id {request.request_id!r} started parent {key} in another session",
+            )
         if key in desk.jobs:
             await desk.commit(desk.jobs[key])
-        return pb.SubmitParentResponse(parent=self._shown(ticket))
+        return pb.SubmitParentResponse(parent=self._shown(ticket), poss_dup=is_retry)
 
     async def AmendParent(
         self, request: pb.AmendParentRequest, call: Call
@@ -231,6 +243,28 @@ class AlgoServicer:
         )
         return pb.ListMakerObligationsResponse(obligations=rows)
 
+    async def _holder(self, request_key: str) -> tuple[str, Ticket | None]:
+        """The id and ticket of the parent that has a request id now, or the id for a new one.
+
+        Each parent's id follows from that of the one before. The search starts among the
+        replicated parents, because this host's archive may lack the earlier ones.
+        """
+        desk = self._desk
+        known = [x.ticket.parent for x in desk.jobs.values() if x.ticket.request_key == request_key]
+        key = max(known, key=lambda parent: parent.start_ns).id if known else request_key
+        days: dict[Shard, int] = {}
+        while True:
+            ticket = await desk.archive.get("parents", key, Ticket)
+            if key in desk.jobs:
+                ticket = desk.jobs[key].ticket
+            if ticket is None or not _may_expire(ticket):
+                return key, ticket
+            if (shard := desk.shard(ticket)) not in days:
+                days[shard] = (await _present(shard))[1]
+            if days[shard] <= ticket.trading_day:
+                return key, ticket
+            key = _digest(key)
+
     async def _change(
         self, request: Any, call: Call, change: Callable[[Parent], None]
     ) -> pb.ParentOrder:
@@ -351,12 +385,27 @@ class AlgoServicer:
             remaining_qty=qty_text(instrument, terms.qty - parent.filled),
             limit=shown_price(instrument, terms.limit),
             avg_price=average_price(instrument, parent.value, parent.filled),
+            filled_value=decimal_text(
+                parent.value - parent.filled * instrument.price_offset,
+                instrument.price_decimals + instrument.qty_decimals,
+            ),
             note=parent.note
             or ("even slices: no volume history for this period" if is_flat else ""),
         )
         shown.start_time.FromNanoseconds(parent.start_ns)
         shown.end_time.FromNanoseconds(parent.end_ns)
         return shown
+
+
+async def _present(shard: Shard) -> tuple[int, int]:
+    """A shard's last event and its trading day."""
+    status = await shard.client.status()
+    return status.last_seq, max(node.trading_day for node in status.nodes)
+
+
+def _may_expire(ticket: Ticket) -> bool:
+    is_old = time.time_ns() - ticket.parent.start_ns > RETRY_HORIZON_NS
+    return bool(ticket.trading_day) and ticket.parent.is_done and is_old
 
 
 def _is_visible(ticket: Ticket, member: str, call: Call) -> bool:

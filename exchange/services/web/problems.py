@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import logging
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 from http import HTTPStatus
 
 import msgspec
@@ -63,6 +65,19 @@ class Problem(Exception):
             content_type="application/problem+json",
             headers=self.headers,
         )
+
+
+@contextmanager
+def retried_with(field: str, key: str) -> Iterator[None]:
+    """Add a command's idempotency key, which the caller may not have chosen, to a 5xx answer."""
+    try:
+        yield
+    except ClientError as error:
+        problem = problem_of(error)
+        if not key or problem.status < HTTPStatus.INTERNAL_SERVER_ERROR:
+            raise
+        problem.extra[field] = key
+        raise problem from error
 
 
 def _fork_fields(error: HistoryDivergedError) -> dict[str, str]:

@@ -14,7 +14,8 @@ from exchange.model.instrument import Instrument
 from exchange.model.price_scale import PriceScale
 from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
-from exchange.services.algos.making.live import LiveMaker, position_of
+from exchange.services.algos.making.adjustments import Adjustments
+from exchange.services.algos.making.live import LiveMaker
 from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.services.algos.units import value_units
 from exchange.services.algos.venues.retries import persist
@@ -44,15 +45,25 @@ async def _make(
         try:
             if (instrument := ctx.directory.instrument_by_symbol(config.symbol.upper())) is None:
                 raise invalid("symbol", f"{config.symbol!r} is not listed; list it and restart")
-            position = await persist(ctx, f"maker {key}", partial(position_of, client, instrument))
-            quoters.append(Quoter(config, instrument, position))
+            quoters.append(Quoter(config, instrument))
         except ClientFault as fault:
             ctx.alarm(f"maker {key}", str(fault))
             continue
         settings = msgspec.json.decode(msgspec.json.encode(config))
         if ctx.records.decoded_or(BREACHES, key, dict, settings) == settings:
             quoters[-1].breach = "a limit was breached before the restart"
-    maker = LiveMaker(client, quoters, partial(ctx.alarm, f"maker {member} {shard.name}".rstrip()))
+    name = f"maker {member} {shard.name}".rstrip()
+    await persist(ctx, name, client.portfolios)  # an alarm until the member exists
+    await persist(ctx, name, shard.sync)
+    owner = shard.directory.member_by_name(member)
+    account = shard.directory.account_by_name(owner.member_id, "") if owner else None
+    if account is None:
+        ctx.alarm(name, f"{member!r} has no account; create one and restart")
+        return
+    adjustments = Adjustments(shard, account.account_id, quoters)
+    seq = await adjustments.load(shard.directory_position.seq)
+    ctx.spawn(adjustments.follow(seq))
+    maker = LiveMaker(client, quoters, partial(ctx.alarm, name), seq + 1)
     await maker.run(partial(_refresh, ctx, maker), STEP_S)
 
 

@@ -17,7 +17,7 @@ from exchange.model.instrument import Instrument
 from exchange.model.price_scale import PriceScale
 from exchange.rpc.translate.admin import instrument_of
 from exchange.services.algos.making.quoter import Quoter
-from exchange.services.algos.units import SIDE_NAMES, cash_units, qty_units
+from exchange.services.algos.units import SIDE_NAMES, cash_units
 
 RETRY_S = 1.0
 
@@ -38,27 +38,24 @@ def plain_instrument(listed: api.Instrument) -> Instrument:
     return instrument_of(listed, Directory())
 
 
-async def position_of(client: AsyncClient, instrument: Instrument) -> int:
-    """What the member's first account holds."""
-    portfolio = (await client.portfolios())[0]
-    coins = [row.cash for row in portfolio.balances if row.currency == instrument.base_asset]
-    held = sum(row.qty for row in portfolio.holdings if row.symbol == instrument.symbol)
-    return qty_units(instrument, coins[0]) if coins else held
-
-
 class LiveMaker:
     """Sends all changed quotes in one message, on a session that takes them with it when it ends.
 
-    `on_problem` gets the current problem after each round, or "".
+    `on_problem` gets the current problem after each round, or "". Fills count from the event
+    `start_seq`; 0 is the present.
     """
 
     def __init__(
-        self, client: AsyncClient, quoters: Iterable[Quoter], on_problem: Callable[[str], None]
+        self,
+        client: AsyncClient,
+        quoters: Iterable[Quoter],
+        on_problem: Callable[[str], None],
+        start_seq: int = 0,
     ) -> None:
         self._client, self._on_problem = client, on_problem
         self.quoters = {each.instrument.symbol: each for each in quoters}
         self.open: dict[str, OpenQuote] = {}
-        self._seq = 0
+        self._seq = start_seq
 
     async def run(self, refresh: Callable[[], Awaitable[None]], step_s: float) -> None:
         """Quote until cancelled. `refresh` feeds the quoters; if it hangs, they go stale."""

@@ -66,6 +66,10 @@ class Quoter:
         self.inventory += qty
         self._profit += qty * ((self.fair or price) - price) * self.instrument.cash_scale - fee
 
+    def receive(self, amount: int) -> None:
+        """Take a payment such as funding, in cash units; negative if the maker pays."""
+        self._profit += amount
+
     def distances(self) -> tuple[float, float]:
         """How far bid and ask should be from the fair value, in basis points."""
         gamma = self.config.risk_aversion
@@ -80,7 +84,7 @@ class Quoter:
         """(price, quantity) by sign; a missing side is to be pulled. Neither crosses fair value."""
         if not self.breach and self.profit <= -float(self.config.max_loss):
             self.breach = f"the loss of {-self.profit:.2f} reached max_loss {self.config.max_loss}"
-        if abs(self.inventory) > self.limit:
+        if not self.breach and abs(self.inventory) > self.limit:
             self.breach = f"the position is beyond max_position {self.config.max_position}"
         if self.breach or not self.fair or now_ns - self._fair_ns > self.config.stale_s * NS_PER_S:
             return {}

@@ -42,7 +42,7 @@ class Dispatcher:
     def __init__(self, peer: Peer, members: MemberReports) -> None:
         self._peer = peer
         self._orders = orders = OrderEntry(peer, members.of(peer.login))
-        self._parents = ParentOrders(peer)
+        self._parents = ParentOrders(peer, orders.naming)
         self._is_idle = False
         self._checks_time = peer.config.check_transact_time
         self._routes: dict[str, list[Desk]] = {}

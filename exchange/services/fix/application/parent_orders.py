@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import re
 from decimal import Decimal
+from fractions import Fraction
 from typing import Any
 
 from exchange.api.v1 import algo_service_pb2 as pb
@@ -13,10 +15,13 @@ from exchange.api.v1.common_pb2 import (
     REJECT_REASON_DUPLICATE_CL_ORD_ID,
     REJECT_REASON_INSTRUCTION_NOT_SUPPORTED,
 )
-from exchange.client import NotFoundError, OutcomeUnknownError, UnavailableError
+from exchange.client import NotFoundError, OutcomeUnknownError, RefusedError, UnavailableError
 from exchange.fix.codec import Field, Message
 from exchange.fix.session import FULL_ROUTE
 from exchange.fix.tags import Tag
+from exchange.model.decimals import decimal_text
+from exchange.model.units import PRICE_DECIMALS
+from exchange.services.fix.application.naming import Naming
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.rejects import gateway_id, reject
 from exchange.services.fix.application.staleness import check_age
@@ -52,8 +57,9 @@ class ParentOrders(Desk):
 
     permissions = dict.fromkeys("DFG", Permission.ORDER_SESSION) | {"H": Permission.MEMBER_READ}
 
-    def __init__(self, peer: Peer) -> None:
+    def __init__(self, peer: Peer, naming: Naming) -> None:
         super().__init__(peer)
+        self._naming = naming
         self._notes = peer.journal.notes("parents")
         self._by_name = {name: key for key, note in self._notes.items() for name in note["names"]}
         self._turn = asyncio.Lock()
@@ -118,13 +124,14 @@ class ParentOrders(Desk):
             raise RefusalError("ExecInst (18) applies to a parent order only in a replace")
         request = pb.SubmitParentRequest(
             request_id=f"fix/{date}/{message[11]}",
+            source=_digest(self.peer.session.identity.remote),
             symbol=symbol,
             account=message.get(1, ""),
             side=choice(_SIDES, 54, required(message, 54)),
             strategy=choice(_STRATEGIES, 847, message[847]) if message.get(847) else "route",
             **terms,
         )
-        parent = (await self._call("SubmitParent", request)).parent
+        parent = await self._start(request)
         config = self.peer.config
         tags = (*config.echo_tags, *(tag for _, tag in FULL_ROUTE if config.routing_ids))
         kept = {tag: message[tag] for tag in tags if tag in message}
@@ -133,10 +140,25 @@ class ParentOrders(Desk):
             key, {"names": names, "date": date, "side": message[54], "terms": terms, "kept": kept}
         )
         self._by_name |= dict.fromkeys(names, key)
-        self._send(key, "0", _with(parent, state="working", filled_qty="0", avg_price="", note=""))
+        unfilled = _with(parent, filled_qty="0", filled_value="0", avg_price="")
+        self._send(key, "0", _with(unfilled, state="working", note=""))
         self._report(key, parent)
         if self._follower is None or self._follower.done():
             self._follower = self.peer.spawn(self._follow())
+
+    async def _start(self, request: pb.SubmitParentRequest) -> Any:
+        """Try the member-wide request id first, under which 0.2.0 may have started this order."""
+        ids = [request.request_id]
+        if self._naming.form.has_own_ids:
+            ids.append(f"fix/{_digest(request.source + request.request_id)}")
+        for request_id in ids:
+            request.request_id = request_id
+            try:
+                return (await self._call("SubmitParent", request)).parent
+            except RefusedError as error:
+                if error.reason != "ALREADY_EXISTS":
+                    raise
+        raise RefusalError("this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID)
 
     async def _change(self, key: int, message: Message) -> None:
         note, last = self._notes[key], self._last(key)
@@ -234,16 +256,15 @@ class ParentOrders(Desk):
         """One report for everything that was filled since the last."""
         last = self._last(key)
         if (qty := Decimal(parent.filled_qty) - Decimal(last.filled_qty)) > 0:
-            now, before = (
-                Decimal(x.avg_price or 0) * Decimal(x.filled_qty) for x in (parent, last)
-            )
-            price = Decimal(f"{(now - before) / qty:.10g}").normalize()
+            listed = self.peer.ctx.directory.instrument_by_symbol(parent.symbol)
+            decimals = listed.price_decimals if listed else PRICE_DECIMALS
+            price = round((_value(parent) - _value(last)) / Fraction(qty) * 10**decimals)
             self._send(
                 key,
                 "F",
                 _with(parent, state=last.state, note=""),
                 (32, f"{qty:f}"),
-                (31, f"{price:f}"),
+                (31, decimal_text(price, decimals)),
             )
 
     def _last(self, key: int) -> pb.ParentOrder:
@@ -270,6 +291,17 @@ class ParentOrders(Desk):
 
 def _with(parent: pb.ParentOrder, **changes: Any) -> pb.ParentOrder:
     return pb.ParentOrder(**{field.name: value for field, value in parent.ListFields()} | changes)
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(ascii(text).encode()).hexdigest()[:32]
+
+
+def _value(parent: pb.ParentOrder) -> Fraction:
+    """Of its fills. A note or an answer of 0.2.0 has only the rounded average."""
+    if parent.filled_value:
+        return Fraction(parent.filled_value)
+    return Fraction(parent.avg_price or 0) * Fraction(parent.filled_qty)
 
 
 def _status(parent: pb.ParentOrder) -> str:

@@ -16,7 +16,7 @@ from exchange.rpc.catalogue import Rpc, describe
 from exchange.services.runtime import Permission
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import BODY_METHODS, ROUTES, Route
-from exchange.services.web.problems import Problem
+from exchange.services.web.problems import Problem, retried_with
 
 
 def expose(
@@ -57,7 +57,8 @@ def add_route(method: str, path: str, rpc: Rpc, service: str, same: str) -> None
         if same and call.ctx.is_sharded:
             response = await _gathered(call, request, same)
         else:
-            response = await getattr(api, rpc.name)(request)
+            with retried_with(key_field, request.request_id if key_field else ""):
+                response = await getattr(api, rpc.name)(request)
         document = json_format.MessageToDict(response, always_print_fields_with_no_presence=True)
         document.pop("header", None)
         return document

@@ -21,7 +21,9 @@ PROBLEM: Schema = {
     "type": "object",
     "description": "RFC 9457. Code OUTCOME_UNKNOWN is no rejection: retry with the same id.",
     "required": ["type", "title", "status", "code", "detail"],
-    "properties": dict.fromkeys(("type", "title", "code", "detail", "field", "clientOrderId"), TEXT)
+    "properties": dict.fromkeys(
+        ("type", "title", "code", "detail", "field", "clientOrderId", "requestId"), TEXT
+    )
     | {"status": {"type": "integer"}},
 }
 PROTOBUF_TYPES = {

@@ -11,7 +11,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2 import SubmitParentResponse
 from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest, OrderRecord
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
-from exchange.client import ClientError, NotFoundError, cancel_order
+from exchange.client import ClientError, NotFoundError, cancel_order, new_id
 from exchange.model.enums import OrdStatus, Side
 from exchange.model.shard_moves import MOVES
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token
@@ -26,7 +26,7 @@ from exchange.services.web.market.history_views import goes_by, market_of, recor
 from exchange.services.web.market.order_entry import check_accepted
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.market.routed_orders import parent_request
-from exchange.services.web.problems import Problem, problem_of
+from exchange.services.web.problems import Problem, problem_of, retried_with
 
 
 class NewOrder(order_requests.NewOrder, frozen=True):
@@ -93,9 +93,9 @@ async def place_order(call: Call, params: NewOrder) -> Order | web.Response:
     """
     market = await call.markets.get(params.symbol, status=422)
     if params.route:
-        answer = await call.client.call(
-            parent_request(params, market, call.account(params.account))
-        )
+        request = parent_request(params, market, call.account(params.account))
+        with retried_with("clientOrderId", request.request_id):
+            answer = await call.client.call(request)
         return json_response(MessageToDict(answer, always_print_fields_with_no_presence=True), 202)
     command = params.command(market, call.account(params.account))
     return outcome_view(market, await call.gateway.orders.send(call.principal, command))
@@ -172,12 +172,14 @@ async def _has_left(call: Call, row: common_pb2.Order) -> bool:
 @route("DELETE", "/orders", Permission.TRADE)
 async def cancel_orders(call: Call, params: CancelFilter) -> Canceled:
     """Cancel all open orders that match."""
-    outcome = await call.client.mass_cancel(
-        symbol=await call.markets.filter(params.symbol),
-        account=call.account(params.account),
-        side=choose(Side, params.side, "side") or None,
-        cl_ord_id=params.request_id or None,
-    )
+    request_id = params.request_id or new_id()
+    with retried_with("requestId", request_id):
+        outcome = await call.client.mass_cancel(
+            symbol=await call.markets.filter(params.symbol),
+            account=call.account(params.account),
+            side=choose(Side, params.side, "side") or None,
+            cl_ord_id=request_id,
+        )
     check_accepted(outcome.report)
     return Canceled(outcome.report.canceled_count)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from decimal import Decimal
+from functools import partial
 
 import pytest
 
@@ -15,6 +16,8 @@ from exchange.services.algos.making.live import LiveMaker
 from exchange.services.algos.making.obligations import Tally
 from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.sim import Market
+from tests.exchange.services.perpetuals.rig import fund, list_perpetual
+from tests.perpetual_rig import PERP, set_index, set_terms, trade
 from tests.service_rig import eventually, venue
 
 S, CENT = 10**9, 10**7
@@ -106,3 +109,56 @@ async def test_a_hosted_maker_values_an_option_and_stays_out_after_a_breach(tmp_
                 lambda: "before the restart" in v.context("algos").alarms.get("maker mm1/ABC", "")
             )
             await v.admin.put_record("algos.breaches", "mm1/ABC", b'{"format": 2}')
+
+
+async def test_a_hosted_maker_counts_more_than_its_fills(tmp_path):
+    alarms = {
+        "SPLIT": "was split 1 for 10",
+        "GIVEN": "max_position",
+        "BUST": "max_position",
+        "PRICE": "the loss of 10.00",
+        "COIN": "max_position",
+        PERP: "max_loss",
+    }
+    limits = {"member": "mm1", "qty": 1, "max_position": 10, "max_loss": 4}
+    makers = [limits | {"symbol": symbol} for symbol in (*alarms, "ABC")]
+    async with venue(tmp_path, "algos", config={"algos": {"makers": makers}}) as v:
+        admin, mm, bob = v.admin, v.client("mm1"), v.client("bob")
+        await v.stop("algos")
+        terms = {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "reference_price": "100"}
+        for symbol in alarms.keys() - {PERP}:
+            asset = "CN" if symbol == "COIN" else ""
+            await admin.create_instrument(instrument(symbol, "crypto", base_asset=asset, **terms))
+            await admin.open_session(symbol)
+        await list_perpetual(admin)
+        for member in ("mm1", "bob"):
+            await fund(admin, member, "10000")
+        bought = {symbol: await trade(mm, bob, 5, "100", symbol) for symbol in alarms}
+        await trade(bob, mm, 12, "100", "BUST")
+        for side, price in (("buy", "99"), ("sell", "101")):
+            await bob.submit_order("PRICE", side, 1, price)
+        await v.restart("algos")
+        for symbol in alarms:
+            await quoted(mm, symbol, 2)
+
+        await admin.adjust_position("bob", "bob", "ABC", 50, price="100", reason="in")
+        await admin.close_session("SPLIT")
+        await admin.split_instrument("SPLIT", 1, 10, "reverse")
+        await admin.adjust_position("mm1", "mm1", "GIVEN", 6, price="100", reason="in")
+        await admin.bust_trade(bought["BUST"], "error")
+        await admin.correct_trade(bought["PRICE"], "error", price="102")
+        for amount in ("5.5", "0.5"):
+            await admin.adjust_cash("mm1", "mm1", "CN", amount, reason="in")
+        await set_terms(
+            admin,
+            interest_rate="0.01",
+            interest_clamp="0.01",
+            funding_cap="0.01",
+            funding_interval_ns=S,
+        )
+        await set_index(admin, "100")
+        raised = v.context("algos").alarms
+        for symbol, text in alarms.items():
+            assert text in await eventually(partial(raised.get, f"maker mm1/{symbol}"))
+            await quoted(mm, symbol, 0)
+        await quoted(mm, "ABC", 2)
