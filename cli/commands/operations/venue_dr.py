@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 RESUME = (
     "the market is halted until an operator resumes it: check `exctl status` and, with shards, "
-    "`exctl shard settle`; then run `exctl resume --market --reason TEXT`"
+    "`exctl shard settle`; then run `exctl resume --market --reason TEXT`. Withdrawals that a "
+    "restore or promotion paused are resumed separately; the alarm of `funding` says how"
 )
 REASON = "failing back"
 STOP_S, WHOLE_S, POLL_S = 60.0, 3600.0, 0.25

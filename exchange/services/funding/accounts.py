@@ -66,12 +66,14 @@ def require_open(ctx: Context[Any], name: str) -> None:
 
 
 def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
-    """Refuse to pay out of an account under its own or its member's kill switch."""
+    """Refuse to pay out of an account under its own, its member's or the market's kill switch."""
     member, _, account = name.partition("/")
     found = find_account(ctx.directory, member, account)
     targets = (KillScope.ACCOUNT, found.account_id), (KillScope.MEMBER, found.member_id)
     if any(ctx.directory.is_killed(*target) for target in targets):
         raise refused(f"account {name} cannot withdraw until the venue releases its kill switch")
+    if ctx.directory.is_killed(KillScope.MARKET, 0):
+        raise refused("nobody can withdraw until the venue releases the market's kill switch")
 
 
 async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:

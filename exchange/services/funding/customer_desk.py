@@ -127,7 +127,9 @@ class CustomerDesk:
         async def create() -> Payment:
             if known := await self._retried(new):
                 return known
-            is_small = await self._admit(new, terms) <= terms.auto_limit
+            await self._payouts.pause.enforce()
+            current = terms_of(self._ctx.records, new.asset)
+            is_small = await self._admit(new, current) <= current.auto_limit
             is_approved = is_small and is_verified and self._is_own(new.account_id, caller)
             return await books.change(new, is_approved=is_approved)
 

@@ -17,10 +17,16 @@ from msgspec.structs import replace
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.payments import WITHDRAWAL
-from exchange.services.funding.accounts import refused, require_no_kill_switch, require_open
+from exchange.model.payments import ASSETS, WITHDRAWAL
+from exchange.services.funding.accounts import (
+    refused,
+    require_no_kill_switch,
+    require_open,
+    withdrawable,
+)
 from exchange.services.funding.books import MARKS, Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
+from exchange.services.funding.fork_pause import ForkPause
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -34,7 +40,7 @@ from exchange.services.funding.payment import (
     save,
 )
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
-from exchange.services.funding.terms import terms_of
+from exchange.services.funding.terms import Terms, terms_of
 from exchange.services.runtime.lookups import account_names
 
 HANDOVER, HISTORY = "handover", "history"
@@ -54,6 +60,7 @@ class Payouts:
     def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
         self.books, self.custodians = books, custodians
         self._ctx, self._store = books.ctx, books.store
+        self.pause = ForkPause(books)
 
     async def recover(self) -> None:
         """At the start, mark as unknown each withdrawal whose hand-over may have been lost."""
@@ -94,11 +101,12 @@ class Payouts:
         """Make an approved withdrawal irrevocable. Raises ClientFault if it may not leave now."""
         if payment.state != APPROVED or payment.unbooked:
             raise payment.conflict("only an approved withdrawal can be paid")
-        await self._ctx.home.sync()
+        await self.pause.enforce()
         require_open(self._ctx, payment.owner)
         require_no_kill_switch(self._ctx, payment.owner)
         if terms_of(self._ctx.records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
+        await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         record = msgspec.json.encode(Handover(payment.id, self._store.marks.get(HANDOVER, 0)))
         version = await self._ctx.home.client.put_record(MARKS, HANDOVER, record)
         sending = replace(payment, state=SENDING, note="", updated_ns=time.time_ns(), **changes)
@@ -161,12 +169,16 @@ class Payouts:
     async def _advance(self, key: str) -> None:
         one = await self.books.exclusively(partial(self._release, key))
         if one.state in {SENDING, UNKNOWN}:
-            verb: Verb = "send" if one.state == SENDING else "status"
+            terms = self._ctx.records.decoded(ASSETS, one.asset, Terms)
+            is_open = terms is not None and not terms.withdrawals_paused
+            verb: Verb = "send" if one.state == SENDING and is_open else "status"
             outcome = await self.custodians[one.custodian].withdrawal(verb, one)
             await self.books.exclusively(partial(self.apply, outcome))
 
     async def _release(self, key: str) -> Payment:
         one = await self.books.get(key)
+        if one.state == SENDING:  # the custodian may not have it yet
+            await self.pause.enforce()
         try:
             return await self.hand_over(one) if one.state == APPROVED else one
         except ClientFault as hold:

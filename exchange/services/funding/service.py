@@ -21,10 +21,13 @@ async def run(ctx: Context[Config]) -> None:
     books = await Books.open(ctx)
     payouts, publisher = Payouts(books, custodians), Publisher(books)
     await payouts.recover()
+    await payouts.pause.enforce()
+    payouts.pause.report()
     servicer = Servicer(payouts, publisher)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
     ctx.ready()
     await books.in_use.wait()
+    ctx.spawn(payouts.pause.keep_watching())
     for name in custodians:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:

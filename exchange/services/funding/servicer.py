@@ -47,8 +47,14 @@ class Servicer(CustomerDesk):
             raise ClientFault("RULES_VERSION_TOO_OLD", message)
         if ctx.records.count(ASSETS) >= ASSETS_MAX and not ctx.records.version(ASSETS, terms.asset):
             raise refused(f"at most {ASSETS_MAX} assets can be open for payments")
-        await self._books.exclusively(self._books.begin)
-        await ctx.put_record(ASSETS, terms.asset, msgspec.json.encode(terms))
+
+        async def store() -> None:
+            await self._books.begin()
+            await self._payouts.pause.enforce()  # forks from before the first asset pause nothing
+            await ctx.put_record(ASSETS, terms.asset, msgspec.json.encode(terms))
+            self._payouts.pause.report()
+
+        await self._books.exclusively(store)
         return pb.SetFundingAssetResponse(terms=terms.message())
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:

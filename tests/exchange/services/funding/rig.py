@@ -46,11 +46,15 @@ class Wallet:
     def __init__(self):
         self.orders, self.states, self.sends = {}, {}, 0
         self.first_status, self.is_mute = "completed", False
+        self.calls, self.is_down = 0, False
 
     async def handle(self, request):
         body, headers = await request.read(), request.headers
         expected = signature(headers["webhook-id"], headers["webhook-timestamp"], body)
         assert headers["webhook-signature"] == expected
+        self.calls += 1
+        if self.is_down:
+            return web.Response(status=503)
         order = json.loads(body)
         if order["type"] == "address.get":
             return web.json_response({"address": f"bc1-{order['account']}"})

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
-from tests.service_rig import eventually, refusal
+from tests.service_rig import eventually, refusal, venue
 from tests.shard_rig import sharded
 
 pytestmark = pytest.mark.slow
@@ -60,6 +60,106 @@ async def test_a_restore(tmp_path, lost):
                 await d.report(order | {"type": "withdrawal", "status": "completed"})
         assert (await d.booked(), await d.cash("USD")) == ("62", "300")
         assert d.wallet.paid() == ["9.9", "4.9"]
+        assert await paused(d) == (["BTC", "USD"] if "log" in lost else [])
+
+
+async def paused(d):
+    return [x.asset for x in (await d.staff("ListFundingAssets")).assets if x.withdrawals_paused]
+
+
+def alarm(d):
+    return d.v.context("funding").alarms.get("reconcile", "")
+
+
+async def test_nothing_is_paid_after_a_whole_restore_until_an_operator_resumes(tmp_path):
+    async with funded(tmp_path) as d:
+        v, folder = d.v, d.v.context("funding").data_dir
+        await d.report(incoming("a", "3"))
+        await d.terms(asset="ETH", withdrawals_paused=True)
+        await v.stop("funding")
+        point, backup = v.fork_point(), shutil.copytree(folder, tmp_path / "backup")
+        await v.restart("funding")
+        await d.reaches(await d.withdraw("2"), "completed")
+        for halted in (True, False):  # the same backup twice
+            await v.stop("funding")
+            shutil.rmtree(folder)
+            shutil.copytree(backup, folder)
+            await v.fork(point, halted=halted)
+            await v.host.shared.reference.sync()
+            await v.restart("funding")
+            await v.rewound()
+            assert await d.cash() == "3"
+            assert await refusal(d.withdraw("2")) == "FAILED_PRECONDITION"
+            assert "BTC, ETH, USD are paused" in alarm(d)
+            assert "exctl funding set ASSET --withdrawals-open" in alarm(d)
+            assert any("of ETH paused" in x for x in v.context("funding").notices.current())
+            (order,) = d.wallet.orders.values()
+            await d.report(order | {"type": "withdrawal", "status": "completed"})
+            await d.terms()
+        await d.terms(asset="ETH", withdrawals_paused=True)
+        await v.restart("funding")
+        assert "of USD are paused" in alarm(d)
+        assert await refusal(d.withdraw("2")) == "INSUFFICIENT_BALANCE"
+        await d.reaches(await d.withdraw("1"), "completed")
+        await d.terms(asset="USD")
+        assert (alarm(d), await paused(d), d.wallet.paid()) == ("", ["ETH"], ["1.9", "0.9"])
+
+
+async def test_an_instruction_that_never_arrived_is_not_repeated_after_a_fork(tmp_path):
+    async with funded(tmp_path) as d:
+        v, wallet = d.v, d.wallet
+        await d.report(incoming("a", "3"))
+        wallet.is_down = True
+        await d.reaches(key := await d.withdraw("2"), "sending")
+        await v.fork(v.fork_point())
+        await v.rewound()
+        before = wallet.calls
+        await eventually(lambda: wallet.calls > before + 1)
+        wallet.is_down, before = False, wallet.calls
+        await eventually(lambda: wallet.calls > before + 1 or wallet.orders)
+        assert not wallet.orders
+        await d.terms()
+        await d.reaches(key, "completed")
+
+
+@pytest.mark.parametrize("is_seen", [True, False])
+async def test_a_fork_of_another_shard_pauses_withdrawals(tmp_path, is_seen):
+    async with funded(tmp_path, rig=sharded) as d:
+        await d.report(incoming("a", "2"))
+        await d.admin.transfer_to_shard("BTC", "2", from_shard="s1", to_shard="s2", **ANN)
+        point = d.v.points()["s2"]
+        await d.reaches(await d.withdraw("2"), "completed")
+        if not is_seen:
+            await d.v.host.stop()
+            await d.v.stop_shard("s2")
+            config = {"funding": {"custodians": [d.wallet.settings]}}
+            d.v.host = await d.v.start_services("funding", config=config)
+        await d.v.take_back("s2", point)
+        await d.v.rewound()
+        await eventually(lambda: alarm(d))
+        assert await refusal(d.withdraw("1")) == "FAILED_PRECONDITION"
+
+
+async def test_a_fork_from_before_the_first_asset_pauses_nothing(tmp_path):
+    async with venue(tmp_path, "funding") as v:
+        await v.fork(v.fork_point())
+        await v.rewound()
+        await call(v.admin, "SetFundingAsset", terms={"asset": "USD", "deposit_address": "Bank"})
+        await v.restart("funding")
+        (terms,) = (await call(v.admin, "ListFundingAssets")).assets
+        assert not terms.withdrawals_paused
+        assert not v.context("funding").alarms
+
+
+async def test_an_approved_withdrawal_waits_if_reconciling_reveals_a_debt(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("100", asset="USD"), "approve")
+        await d.report(incoming("lost", "1", type="withdrawal", id="W" + "0" * 24, fee="0"))
+        assert await d.booked() == "-1"
+        assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+        await d.report(incoming("a", "1"))
+        await d.review(key, "claim")
 
 
 async def test_a_lost_accounts_deposit_does_not_go_to_a_namesake_unasked(tmp_path):

@@ -242,8 +242,11 @@ async def test_rest_and_a_second_approver(tmp_path):
         )
 
 
-async def test_a_kill_switch_stops_withdrawals_but_not_deposits(d):
-    switch = {"target": {"scope": "KILL_SCOPE_ACCOUNT", **ANN}, "reason": "review"}
+@pytest.mark.parametrize(
+    "target", [{"scope": "KILL_SCOPE_ACCOUNT", **ANN}, {"scope": "KILL_SCOPE_MARKET"}]
+)
+async def test_a_kill_switch_stops_withdrawals_but_not_deposits(d, target):
+    switch = {"target": target, "reason": "review"}
     await d.wire("100")
     await d.review(waiting := await d.withdraw("10", asset="USD"), "approve")
     await d.staff("EngageKillSwitch", **switch)

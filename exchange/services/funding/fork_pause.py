@@ -1,0 +1,88 @@
+"""Pauses all withdrawals when a shard's log has forked, since paid money may be in a balance again.
+
+A record, written after the pauses, names the forks that were dealt with. It is in the log with the
+terms, so an interrupted pause is repeated and the age of the store does not matter. An asset awaits
+an operator for as long as its terms are older than that record.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+import msgspec
+from msgspec.structs import replace
+
+from exchange.feeds.records import UnreadableRecord
+from exchange.model.payments import ASSETS
+from exchange.services.funding.books import MARKS, RETRY_S, Books
+from exchange.services.funding.terms import terms_of
+
+FORKS = "forks"
+NAMED_MAX = 20
+
+
+class Forks(msgspec.Struct, frozen=True):
+    """The first event of each shard's newest history, by shard number."""
+
+    newest: dict[int, int] = {}
+
+
+class ForkPause:
+    """Once the service answers calls, `enforce` runs inside `Books.exclusively`."""
+
+    def __init__(self, books: Books) -> None:
+        self._books, self._ctx = books, books.ctx
+
+    async def enforce(self) -> None:
+        """Catch up with the shards, and pause every asset if one has a new fork."""
+        ctx = self._ctx
+        await ctx.sync()
+        if not (self._books.in_use.is_set() and (forks := self._new_forks())):
+            return
+        waiting, closed = set(self._waiting()), []
+        for asset in [key for key, _ in ctx.records.items(ASSETS)]:
+            with suppress(UnreadableRecord):  # such terms refuse every payment, and say why
+                if not (terms := terms_of(ctx.records, asset)).withdrawals_paused:
+                    paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
+                    await ctx.home.client.put_record(ASSETS, asset, paused)
+                elif asset not in waiting:
+                    closed.append(asset)
+        if closed:
+            await ctx.notice(f"the restored log already had withdrawals of {_named(closed)} paused")
+        await ctx.put_record(MARKS, FORKS, msgspec.json.encode(forks))
+
+    def report(self) -> None:
+        """Raise or clear the alarm."""
+        waiting = self._waiting()
+        text = (
+            f"withdrawals of {_named(waiting)} are paused: a restore or promotion may have put "
+            "money that was paid out back into balances. Have each custodian repeat its reports, "
+            "compare `exctl withdrawal list` and `exctl deposit list` with the bank's statement, "
+            "and book missing manual withdrawals with `exctl cash adjust`. With shards, run "
+            "`exctl shard settle`. Then run `exctl funding set ASSET --withdrawals-open` for each"
+        )
+        self._ctx.alarm("reconcile", text if waiting else "")
+
+    async def keep_watching(self) -> None:
+        """A fork restarts the service, but not that of a shard that was down from the start."""
+        while True:
+            if self._new_forks():
+                await self._books.exclusively(self.enforce)
+            self.report()
+            await asyncio.sleep(RETRY_S)
+
+    def _new_forks(self) -> Forks | None:
+        known = (self._ctx.records.decoded_or(MARKS, FORKS, Forks, Forks()) or Forks()).newest
+        now = known | {x.number: x.forks[-1].first_seq for x in self._ctx.shards if x.forks}
+        return Forks(now) if now != known else None
+
+    def _waiting(self) -> list[str]:
+        records = self._ctx.records
+        paused_at = records.version(MARKS, FORKS)
+        return [asset for asset, terms in records.items(ASSETS) if terms.version < paused_at]
+
+
+def _named(assets: list[str]) -> str:
+    more = len(assets) - NAMED_MAX
+    return ", ".join(assets[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
