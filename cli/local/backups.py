@@ -10,6 +10,7 @@ from typing import Any
 
 from cli.local import local_auth
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
+from cli.local.paper_venue import MARK_FILE
 from cli.local.service_process import CONFIG_FILE
 from cli.local.shard_files import services_root
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
@@ -28,6 +29,9 @@ from exchange.node.backup.service_files import (
     secrets_key_of,
 )
 from exchange.services.backup.files import NamedContent, read_tree
+from exchange.services.backup.named_files import named_files
+from exchange.services.backup.stores import SQLITE_FILE, Stores
+from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import Settings
 from storage.durable import fsync_directory
 from storage.encryption.keyring import master_for
@@ -52,11 +56,26 @@ def companions(data: Path, config: Path | None, services: Path | None) -> Iterat
     yield from credentials(data, config)
 
 
+def left_out(data: Path, services: Path | None) -> Iterator[str]:
+    """What the services need and `companions` lacks."""
+    config, stores = _stores(services_root(_root(data.absolute())), services)
+    if not stores.data_dir.is_dir():
+        yield f"the services' stores, if any: they are not in {stores.data_dir}; see --services"
+    elif services and not config.is_file():
+        yield "services.toml, and the databases and keys that it names; give it as --services"
+    yield from (f"{one.setting}: {one.description}" for one in named_files(stores))
+    for name in service_names():
+        places = stores.elsewhere(name).items()
+        yield from (f"{name}: {place}" for default, place in places if default != SQLITE_FILE)
+        yield from (f"{name}: {item.name}" for item in stores.never_copied(name))
+
+
 def credentials(data: Path, config: Path | None = None) -> Iterator[NamedContent]:
-    """The token file and secrets key of the node with this data directory."""
+    """A node's token file and secrets key, and the mark that admits paper trading."""
     config = config or data.absolute().parent / "node.toml"
     node = load_config(config) if config.is_file() else None
     root, tokens = _root(data.absolute()), ""
+    yield from read_tree(MARK_FILE, root / MARK_FILE)
     if local_auth.has_auth(root):
         tokens, folder = str(root / local_auth.TOKENS_FILE), local_auth.TOKENS_FILE.parent
         yield from read_tree(str(folder), root / folder)
@@ -70,7 +89,7 @@ def _root(data: Path) -> Path:
     return data.parents[2] if data.match(f"{NODES_DIR}/*/data") else data
 
 
-def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
+def _stores(root: Path, given: Path | None) -> tuple[Path, Stores]:
     config = given if given and given.is_file() else root / CONFIG_FILE
     tables = load(config, dict[str, Any]) if config.is_file() else {}
     directory = given or root / SERVICES
@@ -78,6 +97,11 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
         directory = config.parent / str(tables.get("data_dir", Settings().data_dir))
         if not directory.is_dir():
             raise BackupError(f"{directory}, the data_dir of {config}, does not exist")
+    return config, Stores(tables, config.parent, directory)
+
+
+def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
+    config, (tables, _, directory) = _stores(root, given)
     external = set()
     for service, table in tables.items():
         if isinstance(table, dict) and table.get("database"):

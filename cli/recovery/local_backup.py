@@ -10,13 +10,14 @@ from cli.inspection.offline import node_directories
 from cli.local.backups import credentials
 from cli.local.cluster_files import is_cluster
 from cli.local.shard_files import is_sharded, local_shards, venue_of
-from cli.recovery.service_config import CONFIG, KEY_FILE, local_stores, settings_of
+from cli.recovery.service_config import CONFIG, KEY_FILE, local_stores
 from cli.recovery.writer import VenueWriter
 from exchange.node.backup.create import create_backup, last_index
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup
 from exchange.node.data.superseded import SUPERSEDED_FILE
+from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import LEFT_OUT, Item, Stores
 from exchange.services.runtime.definition import service_names
 from storage.encryption.keyring import load_cipher
@@ -58,10 +59,11 @@ def _best_node(cluster: Path) -> Path:
 
 def _configuration(stores: Stores) -> list[Item]:
     items = [Item(CONFIG, "", "", [msgspec.json.encode(stores.tables)])] if stores.tables else []
-    for name, table, key in settings_of(stores.tables):
-        if key.endswith("_file"):
-            if (path := stores.base / str(table[key])).is_file():
-                items.append(Item(KEY_FILE, "", name, [path.read_bytes()]))
-            else:
-                items.append(Item(LEFT_OUT, name, f"{path}, which does not exist"))
+    for one in named_files(stores):
+        if not one.is_movable:
+            items.append(one.left_out())
+        elif (path := Path(one.path)).is_file():
+            items.append(Item(KEY_FILE, "", one.setting, [path.read_bytes()]))
+        else:
+            items.append(Item(LEFT_OUT, one.setting, f"{path}, which does not exist"))
     return items

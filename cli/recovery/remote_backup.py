@@ -19,6 +19,7 @@ from exchange.api.v1.runtime_service_pb2 import ListServicesRequest, ListService
 from exchange.client.cluster_view import ClusterView
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup, is_outside
+from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Item
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.directory_lock import directory_id
@@ -27,6 +28,8 @@ from storage.durable import write_durably
 AGENT: Final = "backup"
 STATELESS: Final = frozenset({AGENT, "web", "marketdata", "mirror", "shards"})
 """Services that keep nothing, or only a cache."""
+
+ONE_COPY: Final = "a backup holds one directory of each service"
 
 SILENCE_S: Final = 6 * 3600
 """Longest wait for the next part. A node sends nothing until it has made its whole backup."""
@@ -49,6 +52,7 @@ class Remote(NamedTuple):
         for number, (name, view) in enumerate(views.items()):
             self._copy_stores(name, view, is_home=not number)
         self.writer.leave_out("", "services.toml, and the certificates and secrets that it names")
+        self.writer.leave_out("", "the operators' own tokens; the token file has only their hashes")
         views = self._views()
         floors = {name: view.leading[0].applied_seq for name, view in views.items()}
         for number, view in enumerate(views.values()):
@@ -67,11 +71,15 @@ class Remote(NamedTuple):
         writer = self.writer
         # Those that cover all shards read this one too, but have their state at home.
         done = {name for name in service_names() if not is_home and load_service(name).spans}
+        skipped = done | STATELESS
         for stores in map(configured_stores, self.configs if is_home else ()):
             if not stores.data_dir.is_dir():
                 raise BackupError(f"the services' data_dir {stores.data_dir} does not exist")
-            names = [name for name in services_with_state(stores) if name not in done]
-            writer.add(shard, stores.read(names, writer.dumped))
+            names = services_with_state(stores)
+            for name in sorted(done.intersection(names) - STATELESS):
+                writer.leave_out(shard, f"{name}: {stores.data_dir / name}; {ONE_COPY}")
+            writer.add(shard, stores.read([x for x in names if x not in done], writer.dumped))
+            writer.add(shard, (one.left_out() for one in named_files(stores)))
             done.update(names)
         listed = self.app.drive(lambda: self._services(_primary(view)))
         agents = {
@@ -90,6 +98,10 @@ class Remote(NamedTuple):
                     writer.add(shard, [Item(head.kind, head.service, head.name, content)])
                     writer.dumped.update([head.name] if head.kind == "dump" else [])
                 done.add(one.name)
+        for name in sorted(done - skipped):
+            active = (x for x in listed.services if x.name == name and x.state != "standby")
+            if (count := len({directory_id(x.instance) for x in active})) > 1:
+                writer.leave_out(shard, f"{name}: all but one of its {count} copies; {ONE_COPY}")
         known = {*(one.name for one in (*listed.services, *listed.absent)), *listed.consumers}
         for name in sorted(known - done):
             if name not in STATELESS:

@@ -9,6 +9,7 @@ from exchange import __version__
 from exchange.node.backup import layout
 from exchange.node.backup.cut import Timeline, check_one_venue, consistent_cut
 from exchange.node.backup.layout import Backup, BackupError
+from exchange.node.backup.service_files import node_files_left_out
 from exchange.node.backup.venue_layout import (
     FORMAT,
     MANIFEST,
@@ -36,8 +37,7 @@ class VenueWriter:
         self._target, self._key = target, key
         self._cipher = Cipher(master_key(key)).rotated(master_key(key)) if key else None
         self._stores: list[StorePart] = []
-        self._left_out = ["the nodes' certificates and node.toml, and the certificate authority"]
-        self._left_out += ["the master encryption key"] if key else []
+        self._left_out = node_files_left_out(encrypted=bool(key))
         self.dumped: set[str] = set()
         self.missing: list[str] = []
 
@@ -88,7 +88,7 @@ class VenueWriter:
             wrapped_key=self._cipher.wrapped[-1] if self._cipher else b"",
             shards=[ShardPart(*row) for row in cut.items()],
             stores=self._stores,
-            left_out=self._left_out,
+            left_out=list(dict.fromkeys(self._left_out)),
             files={name: layout.checksum(self._target / name) for name in files},
         )
         layout.write_manifest(self._target, manifest, self._cipher, MANIFEST)

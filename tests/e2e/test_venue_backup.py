@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import shutil
 import time
+import tomllib
 from contextlib import AsyncExitStack
 from datetime import UTC, datetime
 from pathlib import Path
@@ -216,6 +217,61 @@ async def test_a_fix_session_from_a_backup_must_reset_and_then_misses_nothing(tm
         await (await trader.logon()).expect_nothing_more()
         await trader.logout()
         assert [x.cl_ord_id for x in await v.admin.list_orders(member="alice")] == ["kept"]
+
+
+NAMING = """
+personal_data_key_file = "personal.key"
+audit.key_file = "audit-keys.json"
+clearing.font_dirs = ["fonts"]
+funding.custodians = [{ name = "a", url = "http://127.0.0.1:1", secret_file = "vault.secret" }]
+kafka.properties = { "ssl.key.location" = "kafka.pem", "ssl.key.password" = "hidden" }
+"""
+
+
+async def test_every_backup_has_or_lists_each_file_that_the_services_need(tmp_path):
+    data = tmp_path / "node"
+    secrets, others = {"personal.key", "vault.secret"}, {"fonts", "kafka.pem", "old.unreadable"}
+
+    def named(told):
+        return {x for x in (*secrets, *others, "audit-keys.json", "hidden") if x in str(told)}
+
+    async with venue(tmp_path, "audit", "backup", config=tomllib.loads(NAMING)) as v:
+        (toml := tmp_path / "services.toml").write_text(f'data_dir = "services"{NAMING}')
+        (tmp_path / "services/audit/old.unreadable").touch()
+        await eventually(lambda: _running(v, {"audit", "backup"}))
+        backup = "--endpoints", v.endpoint, "--operator", "root", "venue", "backup"
+        for name, options in {"agent": (), "direct": ("--services", toml)}.items():
+            made = await in_thread(*backup, tmp_path / name, *options)
+            assert named(made["left_out"]) == secrets | others
+    told = run("venue", "restore", f"{tmp_path}/agent", "--data", f"{tmp_path}/a", "--port", "0")
+    assert f"personal_data_key_file: {tmp_path}/personal.key. KEEP A COPY" in told.stderr
+    told = run("backup", "create", f"{tmp_path}/one", "--data", str(data), "--services", str(toml))
+    assert named(told.stderr) == {*secrets, *others, "audit-keys.json"}
+
+    for name in ("services", "services.toml", "audit-keys.json"):
+        (tmp_path / name).rename(data / name)
+    for name in (*secrets, "paper"):
+        (data / name).write_text(name if name in secrets else "")
+    made = offline("venue", "backup", tmp_path / "local", "--data", data)
+    assert named(made["left_out"]) == others
+    offline("venue", "restore", tmp_path / "local", "--data", tmp_path / "new", "--port", 0)
+    assert {one.read_text() for one in (tmp_path / "new/keys").iterdir()} == secrets
+    assert (tmp_path / "new/paper").exists()
+
+
+async def test_a_second_copy_of_a_service_and_a_databases_key_are_listed(tmp_path):
+    async with venue(tmp_path, "orders") as v:
+        second = await v.start_services("orders", config={"data_dir": "second"})
+        await second.shared.link.report()
+        options = ["--endpoints", v.endpoint, "--operator", "root", "venue", "backup"]
+        unused = 'clearing.database = "postgresql:///x?password=hidden&sslkey=/db.key"'
+        for name in ("services", "second"):
+            (toml := tmp_path / f"{name}.toml").write_text(f'data_dir = "{name}"\n{unused}')
+            options += ["--services", toml]
+        told = str((await in_thread(*options, tmp_path / "backup"))["left_out"])
+    assert f"orders: {tmp_path}/second/orders" in told
+    assert "orders: all but one of its 2 copies" in told
+    assert (told.count("/db.key"), told.count("hidden")) == (1, 0)
 
 
 async def _running(rig, names):

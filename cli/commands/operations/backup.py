@@ -60,10 +60,11 @@ def create(
       exctl backup create /backups/monday
       exctl backup create /backups/monday --config /etc/lockstep/node.toml
     """
-    from cli.local.backups import companions
+    from cli.local.backups import companions, left_out
     from exchange.config.node_config import load_config
     from exchange.node.backup.create import create_backup, last_index
     from exchange.node.backup.cut import shard_name
+    from exchange.node.backup.service_files import node_files_left_out
     from storage.lock import is_held
 
     if data and config:
@@ -73,6 +74,9 @@ def create(
         found = node_directories(data) if data else _at_endpoints(app)
         source = max(list(filter(is_held, found)) or found, key=last_index)
         made = create_backup(source, directory, companions(source, config, services))
+        own = node_files_left_out(encrypted=made.manifest.encrypted)
+        for text in (*own, *left_out(source, services)):
+            warn(f"left out: {text}")
     if count := made.manifest.uncommitted:
         warn(f"left out {count} later entries that {source} does not record as committed")
     if shard := shard_name(made):

@@ -22,6 +22,12 @@ SET_ASIDE: Final = "services.at-backup"
 """Where service state goes that is newer than the restore point."""
 
 
+def node_files_left_out(*, encrypted: bool) -> list[str]:
+    """What the nodes need and no backup has."""
+    files = "node.toml, the nodes' certificates, private keys and revocation lists, and their CA"
+    return [files, "the master encryption key"] if encrypted else [files]
+
+
 def secrets_key_of(config: NodeConfig) -> Path:
     """The file that a node's API secrets are sealed with."""
     return SecretBox(config).path

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
 import tempfile
 from collections.abc import Iterator
@@ -13,7 +14,8 @@ from typing import BinaryIO, Final
 _LISTINGS_MAX: Final = 20
 _SQLITE: Final = b"SQLite format 3\0"
 _TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".pid", ".copy")
-_LEFT_OUT: Final = (*_TRANSIENT, ".unreadable")
+_UNREADABLE: Final = ".unreadable"
+_LEFT_OUT: Final = (*_TRANSIENT, _UNREADABLE)
 _POSITIONS: Final = ("checkpoint", ".sqlite", ".sqlite3", ".db", ".json")
 
 NamedContent = tuple[str, Iterator[bytes]]
@@ -38,6 +40,12 @@ def read_tree(name: str, root: Path) -> Iterator[NamedContent]:
                     raise StoreError(f"a service just replaced {path}; try again") from error
                 with file:
                     yield str(name / path.relative_to(root)), _content(path, file)
+
+
+def unreadable_files(root: Path) -> Iterator[Path]:
+    """What a service has set aside as damaged, which `read_tree` skips."""
+    for folder, folders, files in os.walk(root):
+        yield from (Path(folder, x) for x in sorted(folders + files) if x.endswith(_UNREADABLE))
 
 
 def _settled_files(root: Path) -> list[Path]:

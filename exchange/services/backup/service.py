@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -11,6 +12,7 @@ import msgspec
 from exchange.api.v1 import backup_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.rpc.call import Call
+from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Stores
 from exchange.services.runtime import Context, Service
 from exchange.services.runtime.definition import NoConfig, service_names
@@ -36,15 +38,15 @@ class StoreBackupServicer:
             raise ClientFault("FAILED_PRECONDITION", str(error)) from error
 
     def _messages(self, request: pb.ReadStoresRequest) -> Iterator[pb.ReadStoresResponse]:
-        for item in self._stores.read(request.services, set(request.dumped)):
+        left_out = (one.left_out() for one in named_files(self._stores))
+        for item in chain(self._stores.read(request.services, set(request.dumped)), left_out):
             yield pb.ReadStoresResponse(kind=item.kind, service=item.service, name=item.name)
             yield from (pb.ReadStoresResponse(data=part) for part in item.content)
 
 
 async def run(ctx: Context[NoConfig]) -> None:
     """Serve until cancelled."""
-    tables = {name: getattr(ctx.settings, name, None) for name in service_names()}
-    tables = {name: msgspec.structs.asdict(table) for name, table in tables.items() if table}
+    tables = msgspec.to_builtins(ctx.settings, str_keys=True)
     servicer = StoreBackupServicer(Stores(tables, ctx.path(""), Path(ctx.settings.data_dir)))
     await ctx.serve_grpc(pb.DESCRIPTOR.services_by_name["StoreBackupService"], servicer)
     ctx.ready()

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from exchange.services.backup import postgres
-from exchange.services.backup.files import StoreError, read_tree
+from exchange.services.backup.files import StoreError, read_tree, unreadable_files
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 
@@ -81,10 +81,16 @@ class Stores(NamedTuple):
             elif url and SQLITE_FILE not in places:
                 raise StoreError(f"{service}.database is neither PostgreSQL nor SQLite")
             yield from self._files(service, places)
-            if "://" in (place_url := self.setting(service, "store")):
-                yield Item(LEFT_OUT, service, f"{place_url}, which stays in its bucket")
-            if self.setting(service, "pkcs11"):
-                yield Item(LEFT_OUT, service, "the signing keys in the PKCS#11 token")
+            yield from self.never_copied(service)
+
+    def never_copied(self, service: str) -> Iterator[Item]:
+        """The state of a service that no kind of backup has."""
+        if "://" in (place_url := self.setting(service, "store")):
+            yield Item(LEFT_OUT, service, f"{place_url}, which stays in its bucket")
+        if self.setting(service, "pkcs11"):
+            yield Item(LEFT_OUT, service, "the signing keys in the PKCS#11 token")
+        for path in unreadable_files(self.data_dir / service):
+            yield Item(LEFT_OUT, service, f"{path}, which was set aside as damaged")
 
     def _files(self, service: str, places: dict[str, Path]) -> Iterator[Item]:
         """The database comes first, so the files that it refers to are at least as new."""
