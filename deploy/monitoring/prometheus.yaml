@@ -18,6 +18,7 @@ scrape_configs:
           - lockstep-audit:9100
           - lockstep-compliance:9100
           - lockstep-algos:9100
+          # Add lockstep-consolidator, lockstep-kafka and lockstep-mirror if they run.
           # These reach one copy each. To scrape all, use pod discovery with tls_config.server_name.
           - lockstep-web:9100
           - lockstep-marketdata:9100

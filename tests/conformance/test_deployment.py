@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from exchange.config import load_config
-from exchange.services.runtime.definition import choose_services
+from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import make_plan
 from tests.conformance.hosts import eventually, hosts
 from tests.conformance.judges import program
@@ -117,11 +117,33 @@ def test_a_real_api_server_accepts_the_chart(tmp_path):
         assert "readynessProbe" in net.run(*apply, "bad.yaml", check=False).stderr
 
 
-def test_the_chart_runs_every_default_service_but_multicast():
-    groups = yaml.safe_load((DEPLOY / "helm/lockstep/values.yaml").read_text())["services"]
-    deployed = {name for group in groups.values() for name in group["run"]}
+def test_every_service_with_an_api_has_a_port_of_its_own():
+    ports = tomllib.loads((DEPLOY / "services.toml").read_text())["grpc_listen"]
+    serving = {
+        name
+        for name in service_names()
+        for path in (ROOT / "exchange/services" / name).rglob("*.py")
+        if ".serve_grpc(" in path.read_text()
+    }
 
-    assert set(choose_services(())[0]) - deployed == {"itch"}
+    assert set(ports) == serving
+    assert len(set(ports.values())) == len(ports)
+
+
+def test_the_chart_can_run_every_service_but_multicast(tmp_path):
+    groups = yaml.safe_load((DEPLOY / "helm/lockstep/values.yaml").read_text())["services"]
+    feeds = [{"name": "east", "address": "127.0.0.1:1", "symbols": ["ABC"]}]
+    values = f'shards={{"s2":{{}}}},servicesConfig.consolidator.feeds={json.dumps(feeds)}'
+    text = render("--set", OUTSIDE + ",backup.claim=backups", "--set-json", values)
+    pods = [x["spec"]["template"] for x in objects(text, "StatefulSet", "Deployment").values()]
+    words = [word for pod in pods for word in pod["spec"]["containers"][0]["command"]]
+    config = objects(text, "ConfigMap")["lockstep-consolidator"]["data"]["config.toml"]
+    settings = make_plan({}, tomllib.loads(config), tmp_path).settings
+
+    assert set(service_names()) - set(words) == {"itch"}
+    assert words.count("consolidator") == 1
+    assert settings.consolidator.symbols() == ["ABC"]
+    assert "consolidator" not in render()
     assert f"lockstep-{{{','.join(groups)}}}" in (ROOT / "docs/venue/deployment.md").read_text()
 
 

@@ -27,6 +27,8 @@ services:
   audit: {run: [audit], cpu: 1, memory: 1Gi, storage: 500Gi}
   compliance: {run: [surveillance, reporting], cpu: 1, memory: 4Gi, storage: 100Gi}
   algos: {run: [algos], cpu: 1, memory: 1Gi, storage: 20Gi}
+  # Runs only if servicesConfig.consolidator is set.
+  consolidator: {run: [consolidator], cpu: 1, memory: 1Gi, storage: 50Gi}
   # Runs only if kafka.brokers is set.
   kafka: {run: [kafka], cpu: 500m, memory: 1Gi, storage: 1Gi}
 

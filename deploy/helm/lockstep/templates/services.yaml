@@ -6,7 +6,8 @@
 {{- range $group.run }}
   {{- if or (not $own.prefix) (has . $.Values.perShardServices) }}{{ $run = append $run . }}{{ end }}
 {{- end }}
-{{- if and $run (or (ne $short "kafka") $.Values.kafka.brokers) }}
+{{- $needs := dict "kafka" $.Values.kafka.brokers "consolidator" $own.servicesConfig.consolidator }}
+{{- if and $run (or (not (hasKey $needs $short)) (get $needs $short)) }}
   {{- $restore := list }}
   {{- if $group.storage }}
     {{- range $run }}{{ $restore = concat $restore (list "--only" .) }}{{ end }}
