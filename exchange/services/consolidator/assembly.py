@@ -40,8 +40,8 @@ async def consolidate(ctx: Context[Config]) -> None:
     config = ctx.config
     venues = [await _venue(ctx, each) for each in config.feeds]
     store = await ctx.open_store(MIGRATIONS, url=config.database, rewind=None)
-    history = History(store, config.keep_days * DAY_NS)
-    await ctx.lease()
+    lease = await ctx.lease(outlasts_home=True)
+    history = History(store, config.keep_days * DAY_NS, lease if config.database else None)
     tape = Tape(await history.last_seq())
     feeds = [Feed(each, tape) for each in config.feeds]
     for feed, venue in zip(feeds, venues, strict=True):

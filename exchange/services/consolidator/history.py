@@ -9,6 +9,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
+from exchange.services.runtime.lease import Lease
 from exchange.services.runtime.store import Store
 
 PRUNED_AT_ONCE = 50_000
@@ -54,10 +55,13 @@ MIGRATIONS = [_v1]
 
 
 class History:
-    """What was received. It does not follow from the log, so a fork leaves it alone."""
+    """What was received. It does not follow from the log, so a fork leaves it alone.
 
-    def __init__(self, store: Store, keep_ns: int) -> None:
-        self._store, self._keep_ns = store, keep_ns
+    If copies can share the store, trades and quotes are stored only while `lease` is valid.
+    """
+
+    def __init__(self, store: Store, keep_ns: int, lease: Lease | None = None) -> None:
+        self._store, self._keep_ns, self._lease = store, keep_ns, lease
 
     async def last_seq(self) -> int:
         """The highest number in use."""
@@ -83,7 +87,7 @@ class History:
                 old = sa.select(table.c.seq).where(table.c.time_ns < now - self._keep_ns)
                 db.execute(table.delete().where(table.c.seq.in_(old.limit(PRUNED_AT_ONCE))))
 
-        if trades or quotes:
+        if (trades or quotes) and (self._lease is None or self._lease.is_valid):
             await self._store.write(write)
 
     async def before(

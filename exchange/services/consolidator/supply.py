@@ -52,6 +52,8 @@ class Supplier:
 
     async def run(self) -> None:
         """Until cancelled. A failure raises an alarm, and the next round tries again."""
+        if self._shard is not self._ctx.home:
+            await self._ctx.shard_lease(self._shard)
         while True:
             problem = ""
             try:

@@ -282,20 +282,35 @@ class Context(Clients, Generic[C]):
         await self.sync()
         return version
 
-    async def lease(self) -> None:
+    async def lease(self, *, outlasts_home: bool = False) -> Lease:
         """Wait until this is the only active copy of the service.
 
         If the lease is lost the service is restarted, and the nodes refuse calls through `client`
         and through clients obtained after this call.
+
+        With `outlasts_home`, a service on several shards goes on while home does not answer. It
+        must then act on the others under `shard_lease`, and check `is_valid` for shared storage.
         """
         lease, state = Lease(self._link, self.name), self.state
-        await lease.acquire(partial(self.alarm, "lease"), partial(self._enter, "standby"))
+        alarm = partial(self.alarm, "lease")
+        await lease.acquire(alarm, partial(self._enter, "standby"))
         self.cleanup.push_async_callback(lease.release)
-        self.spawn(lease.keep())
+        goes_on = outlasts_home and self.is_sharded
+        self.spawn(lease.keep_through_outages(alarm) if goes_on else lease.keep())
         for clients in (self, self.home):
             clients.fence((self.name, lease.version))
         await self.sync()
         self._enter(state)
+        return lease
+
+    async def shard_lease(self, shard: Shard) -> None:
+        """Wait for a lease in one shard's own log, which then fences that shard's clients."""
+        name = f"{self.name}.{shard.name}"  # routed calls carry home's version under the plain name
+        lease, alarm = shard.new_lease(name), partial(self.alarm, f"lease {shard.name}")
+        await lease.acquire(alarm, lambda: None, taken=f"another copy still serves {shard.name}")
+        self.cleanup.push_async_callback(lease.release)
+        self.spawn(lease.keep_through_outages(alarm))
+        shard.fence((name, lease.version))
 
     def audit(
         self, kind: str, principal: Principal | None, action: str = "", detail: str = ""

@@ -30,8 +30,15 @@ class Lease:
         self._interval_s = REFUSED_S
         self._valid_until = 0.0
 
-    async def acquire(self, alarm: Callable[[str], None], on_taken: Callable[[], None]) -> None:
-        """Wait until this process holds the lease."""
+    @property
+    def is_valid(self) -> bool:
+        """Whether no other copy can have taken over."""
+        return time.monotonic() < self._valid_until
+
+    async def acquire(
+        self, alarm: Callable[[str], None], on_taken: Callable[[], None], taken: str = ""
+    ) -> None:
+        """Wait until this process holds the lease. `taken` is the alarm while another does."""
         # Services that start beside this one block the loop with their imports, which can outlast
         # the first call. A lasting failure recurs below and is reported there.
         with suppress(ClientError):
@@ -40,7 +47,7 @@ class Lease:
         while True:
             try:
                 is_held = await self._hold()
-                alarm("")
+                alarm("" if is_held else taken)
                 if is_held:
                     return
             except ClientError as error:
@@ -55,16 +62,32 @@ class Lease:
             try:
                 async with asyncio.timeout(self._valid_until - time.monotonic()):
                     await asyncio.sleep(pause_s)
-                    if not await self._hold() or self.version != version:
-                        raise NotServing(
-                            "LEASE_LOST",
-                            "another copy has taken over the lease, or the log has forked",
-                        )
+                    await self._renew(version)
                 pause_s = self._interval_s
             except ClientError as error:
                 pause_s, why = RETRY_S, error.message
             except TimeoutError:
                 raise NotServing("LEASE_LOST", f"the lease has run out: {why}") from None
+
+    async def keep_through_outages(self, alarm: Callable[[str], None]) -> None:
+        """Renew until cancelled. Raises NotServing only on learning that the lease has changed.
+
+        Meanwhile the holder may make fenced calls, and do other exclusive work while `is_valid`.
+        """
+        version = self.version
+        while True:
+            await asyncio.sleep(self._interval_s)
+            try:
+                await self._renew(version)
+                alarm("")
+            except ClientError as error:
+                alarm("" if self.is_valid else f"cannot renew lease {self._name}: {error.message}")
+
+    async def _renew(self, version: int) -> None:
+        if not await self._hold() or self.version != version:
+            self._valid_until = 0.0
+            message = "another copy has taken over the lease, or the log has forked"
+            raise NotServing("LEASE_LOST", message)
 
     async def release(self) -> None:
         """Let another copy take over at once. If this fails, the lease runs out instead."""

@@ -29,6 +29,7 @@ from exchange.rpc.access.principal import Principal
 from exchange.services.runtime.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
 from exchange.services.runtime.consumer import Consumer
 from exchange.services.runtime.history.backfill import stored_pages
+from exchange.services.runtime.lease import Lease
 from exchange.services.runtime.reference_data import take_snapshot
 from exchange.services.runtime.shard_logs import Log
 
@@ -149,6 +150,10 @@ class Shard(Clients):
     def directory_position(self) -> Position:
         """Up to where `directory` is current."""
         return self._reference.position
+
+    def new_lease(self, name: str) -> Lease:
+        """A lease in this log, not yet acquired."""
+        return Lease(self._link, name)
 
     def fork_of(self, seq: int) -> Fork | None:
         """The fork at which an event was lost; None if it was not."""
