@@ -14,6 +14,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.feeds.directory import Directory
 from exchange.feeds.records import UnreadableRecord, decode_record
 from exchange.model.enums import Side
+from exchange.model.shards import SUB_ACCOUNTS
 from exchange.model.spelling import one_of
 from exchange.model.stored_format import Unreadable, decode_stored
 from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
@@ -115,6 +116,8 @@ def unreadable_row(directory: Directory) -> str:
         for namespace in (PREFIX + name for name in COLUMNS):
             for key, record in directory.records.items(namespace):
                 decode_record(namespace, key, record.value, Entry)
+        for key, record in directory.records.items(SUB_ACCOUNTS):
+            decode_record(SUB_ACCOUNTS, key, record.value, list[str])
     except UnreadableRecord as error:
         return error.message
     return ""
@@ -125,18 +128,49 @@ def entries(directory: Directory, name: str) -> list[Entry]:
     return list(_decoded(one.value for _, one in directory.records.items(PREFIX + name)))
 
 
-def owner_groups(values: Iterable[bytes]) -> dict[int, int]:
-    """For each listed account, the lowest account of its owner."""
-    owners = sorted((one.account_id, one.text.casefold()) for one in _decoded(values))
-    lowest: dict[str, int] = {}
-    return {account: lowest.setdefault(owner, account) for account, owner in owners}
+def family(key: str, value: bytes) -> list[str]:
+    """The account names in a record of sub-accounts, the main one first."""
+    names = [key.partition("/")[2]]
+    with suppress(Unreadable):  # `unreadable_row` reports it
+        names += decode_stored("a list of sub-accounts", value, list[str])
+    return names
+
+
+def _families(directory: Directory) -> Iterator[list[int]]:
+    for key, record in directory.records.items(SUB_ACCOUNTS):
+        if member := directory.member_by_name(key.partition("/")[0]):
+            names = family(key, record.value)
+            accounts = (directory.account_by_name(member.member_id, name) for name in names)
+            yield [one.account_id for one in accounts if one]
+
+
+def owner_groups(values: Iterable[bytes], families: Iterable[list[int]] = ()) -> dict[int, int]:
+    """For each account in the list or in a family, the lowest account of its owner.
+
+    A family is a main account with its sub-accounts. Groups that share an account are joined.
+    """
+    listed = defaultdict(list)
+    for one in _decoded(values):
+        listed[one.text.casefold()].append(one.account_id)
+    lower: dict[int, int] = {}
+
+    def lowest(account: int) -> int:
+        while lower.setdefault(account, account) != account:
+            account = lower[account]
+        return account
+
+    for group in (*listed.values(), *families):
+        heads = set(map(lowest, group))
+        lower |= dict.fromkeys(heads, min(heads, default=0))
+    return {account: lowest(account) for account in lower}
 
 
 def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterator[Inquiry]:
     """One for each announcement of a period whose instrument has insiders."""
     if "insider_trading" in limits.disabled:
         return
-    groups = owner_groups(one.value for _, one in directory.records.items(OWNERS))
+    owners = (one.value for _, one in directory.records.items(OWNERS))
+    groups = owner_groups(owners, _families(directory))
     related = defaultdict(list)
     for account, owner in groups.items():
         related[owner].append(account)

@@ -64,7 +64,7 @@ class Watcher:
     async def _watch(self, shard: Shard) -> None:
         shard.stored(self.store.positions[shard.number])
         state = self.monitors[shard.number].state
-        if state.markets and not state.main_accounts:  # a checkpoint of 0.2.0 lacks these
+        if (state.markets or state.main_accounts) and not state.account_ids:  # an older checkpoint
             self.monitors[shard.number].load(shard.directory)
         while True:
             try:

@@ -7,7 +7,7 @@ and when a detector's first conditions change.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from math import exp, log
 from operator import itemgetter
 from types import SimpleNamespace
@@ -29,6 +29,7 @@ from exchange.model.margin import LiquidationOrdered, MarkChanged
 from exchange.model.perpetual import FundingFixed, PaymentCause
 from exchange.model.record_store import RecordChanged
 from exchange.model.risk_event import TradeBusted, TradeCorrected, VariationSettled
+from exchange.model.shards import SUB_ACCOUNTS
 from exchange.model.stored_format import decode_stored
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.services.runtime.native import FOLD
@@ -60,7 +61,7 @@ from exchange.services.surveillance.detection.state import (
     since,
 )
 from exchange.services.surveillance.thresholds import Thresholds
-from exchange.services.surveillance.watch_lists import OWNERS, owner_groups
+from exchange.services.surveillance.watch_lists import OWNERS, family, owner_groups
 
 ITEMS_MAX = 500_000
 """Orders, fills and baseline minutes in memory. Beyond it the longest idle owners are dropped."""
@@ -124,6 +125,8 @@ class State(msgspec.Struct):
         main_accounts: each member's first account.
         shared: the main account of each further account that is not independent.
         undated: the futures that are or may become perpetuals.
+        member_ids, account_ids: by name; the accounts under their member's id.
+        families: under MEMBER/ACCOUNT, the names of a customer's account and its sub-accounts.
     """
 
     markets: dict[int, Market] = {}
@@ -134,6 +137,9 @@ class State(msgspec.Struct):
     main_accounts: dict[int, int] = {}
     shared: dict[int, int] = {}
     undated: dict[int, perpetuals.Perpetual] = {}
+    member_ids: dict[str, int] = {}
+    account_ids: dict[int, dict[str, int]] = {}
+    families: dict[str, list[str]] = {}
 
 
 class Monitor:
@@ -146,6 +152,7 @@ class Monitor:
         self.on_minute: Callable[[int, list[float]], None] | None = None
         self.state = decode_stored("the surveillance checkpoint", saved, State, "it is discarded")
         self._groups: dict[int, int] | None = None
+        self._listed: set[int] = set()
         self._alerts: list[Alert] = []
         self._forced: dict[int, str] = {}
         self._relatives = Relatives(self.state.markets, limits.underlyings)
@@ -156,6 +163,9 @@ class Monitor:
             self._list(instrument)
         for account in directory.accounts(0):
             self._enrol(account)
+        lists = directory.records.items(SUB_ACCOUNTS)
+        self.state.families = {key: family(key, one.value) for key, one in lists}
+        self._groups = None
         self.relate(directory)
 
     def relate(self, directory: Directory) -> None:
@@ -269,8 +279,16 @@ class Monitor:
 
     def _owner_groups(self) -> dict[int, int]:
         if self._groups is None:
-            self._groups = owner_groups(self.state.owners.values())
+            rows = self.state.owners.values()
+            self._groups = groups = owner_groups(rows, self._families())
+            self._listed = {groups[account] for account in owner_groups(rows)}
         return self._groups
+
+    def _families(self) -> Iterator[list[int]]:
+        state = self.state
+        for key, names in state.families.items():
+            ids = state.account_ids.get(state.member_ids.get(key.partition("/")[0], 0), {})
+            yield [ids[name] for name in names if name in ids]
 
     def _trader(self, market: Market, account: int, ts_ns: int) -> Trader:
         owner = self._owner_groups().get(account, account)
@@ -282,7 +300,7 @@ class Monitor:
 
     def _party(self, owner: int) -> int:
         """The owner, or its member's main account unless a list or setting keeps them apart."""
-        if owner in self._owner_groups() or not self.limits.wash_same_member:
+        if self._owner_groups().get(owner) in self._listed or not self.limits.wash_same_member:
             return owner
         main = self.state.shared.get(owner, owner)
         return self._owner_groups().get(main, main)
@@ -449,6 +467,9 @@ class Monitor:
                 self.state.owners[event.record.key], self._groups = event.record.value, None
                 if event.deleted:
                     del self.state.owners[event.record.key]
+            elif event.record.namespace == SUB_ACCOUNTS:
+                key, self._groups = event.record.key, None
+                self.state.families[key] = [] if event.deleted else family(key, event.record.value)
         elif isinstance(event, InstrumentSplit):  # earlier prices and sizes no longer compare
             old = markets[event.instrument_id]
             kept = {name: getattr(old, name) for name in _TERMS}
@@ -472,6 +493,11 @@ class Monitor:
 
     def _enrol(self, account: Account) -> None:
         main = self.state.main_accounts.setdefault(account.member_id, account.account_id)
+        if account.account_id == main:  # it is named after its member
+            self.state.member_ids[account.name] = account.member_id
+        self.state.account_ids.setdefault(account.member_id, {})[account.name] = account.account_id
+        if "." in account.name:  # a shard may get the list of sub-accounts before the accounts
+            self._groups = None
         self.state.shared.pop(account.account_id, None)
         if account.account_id != main and not account.independent:
             self.state.shared[account.account_id] = main

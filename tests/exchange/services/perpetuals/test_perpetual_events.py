@@ -8,7 +8,10 @@ import pytest
 
 from exchange.feeds.directory import Directory
 from exchange.feeds.public_market import MarketImage
+from exchange.model.command import CreateAccount
 from exchange.model.perpetual import MarginTier, MoveMargin, PerpetualTerms, SetPerpetual
+from exchange.model.record_store import PutRecord
+from exchange.model.shards import SUB_ACCOUNTS
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from exchange.services.audit.records import event_records
 from exchange.services.history.sql import Selection, database
@@ -19,6 +22,7 @@ from exchange.services.kafka.records import TOPICS
 from exchange.services.runtime.history.files import LocalFiles
 from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
+from exchange.services.surveillance.watch_lists import inquiries
 from exchange.sim import Market
 
 PERP = "BTC-PERP"
@@ -100,6 +104,46 @@ def test_a_bankruptcy_against_the_owners_other_account(market, is_hedged):
     market.submit("ann", PERP, "sell" if is_hedged else "buy", 100, "100", account="second")
     index(market, "80")
     assert patterns(market) == ["related_liquidation"] * is_hedged
+
+
+def open_bot(market, *, is_sub=True):
+    """The list comes before the account, as it can on a further shard."""
+    if is_sub:
+        market.apply(PutRecord(0, SUB_ACCOUNTS, "ann/ann", b'["ann.bot"]', "list", "root"))
+    market.submit("cy", PERP, "buy", 1, "50")
+    by = {"request_id": "open", "operator": "root"}
+    market.apply(CreateAccount(member_id=2, name="ann.bot", independent=1, **by))
+    market.deposit("ann", 10_000, account="ann.bot")
+    number = market.account_id("ann", "ann.bot")
+    market.apply(MoveMargin(number, 1, 0, 10_000 * CASH_SCALE, "bot", "root"))
+    return number
+
+
+@pytest.mark.parametrize("is_sub", [True, False])
+@pytest.mark.parametrize("pattern", ["wash_trade", "related_liquidation"])
+def test_a_sub_account_has_the_owner_of_its_main_account(market, pattern, is_sub):
+    open_bot(market, is_sub=is_sub)
+    if pattern == "wash_trade":
+        market.submit("ann", PERP, "buy", 100, "100", account="ann.bot")
+        market.submit("ann", PERP, "sell", 100, "100")
+    else:
+        market.submit("ann", PERP, "buy", 100, "91", account="ann.bot")
+        index(market, "94")
+    assert not market.position("ann", PERP)
+    assert patterns(market) == [pattern] * is_sub
+
+
+def test_an_inquiry_covers_the_sub_accounts_of_an_insiders_relatives(market):
+    bot, ann, cy = open_bot(market), market.account_id("ann"), market.account_id("cy")
+    rows = [("owners", b'{"account_id": %d, "text": "family"}' % one) for one in (ann, cy)]
+    rows += [("insiders", b'{"instrument_id": 1, "account_id": %d}' % cy)]
+    rows += [("announcements", b'{"instrument_id": 1, "side": 1}')]
+    for key, (name, row) in zip("abcd", rows, strict=True):
+        market.apply(PutRecord(0, f"surveillance.{name}", key, row, key, "root"))
+    directory = Directory()
+    directory.load(market.engine)
+    (inquiry,) = inquiries(directory, Thresholds(), range(1))
+    assert set(inquiry.insiders) == {ann, bot, cy}
 
 
 def test_records_of_funding_and_deleveraging(market):
