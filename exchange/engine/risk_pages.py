@@ -11,6 +11,7 @@ from exchange.model.risk import AccountLimits, FeeSchedule, MemberLimits, Restri
 Ids = tuple[int, int, int]
 
 NO_IDS: Ids = (0, 0, 0)
+_LAST_ID = 2**32 - 1
 
 
 class RiskPlace(NamedTuple):
@@ -38,6 +39,15 @@ def read_settings(read: ReadPart, after: RiskPlace, limit: int) -> RiskView:
             if not left:
                 break
     return view
+
+
+def account_restrictions(
+    read: Callable[[RiskPlace, int], RiskView], account_id: int, first_instrument: int, limit: int
+) -> RiskView:
+    """At most `limit` restrictions that name an account, from an instrument id on."""
+    before = (account_id, first_instrument - 1) if first_instrument else (account_id - 1, _LAST_ID)
+    view = read(RiskPlace("restrictions", (0, *before)), limit)
+    return view._replace(restrictions=[x for x in view.restrictions if x.account_id == account_id])
 
 
 def next_place(view: RiskView, limit: int) -> RiskPlace | None:

@@ -28,6 +28,7 @@ from exchange.gateway.policies.approvals import Approvals
 from exchange.gateway.policies.kyc_gate import KycGate
 from exchange.gateway.policies.scale_guard import scale_guard
 from exchange.gateway.policies.shard_guard import ShardGuard
+from exchange.gateway.policies.sub_account_limits import SubAccountLimits
 from exchange.gateway.policies.sub_account_stops import SubAccountStops
 from exchange.gateway.services.access_servicer import AccessServicer
 from exchange.gateway.services.admin_servicer import AdminServicer
@@ -219,7 +220,8 @@ class GatewayServer:
             Audience.ANYONE: {"ShardService": ShardServicer(core, shards)},
         }
         scales, stops = partial(scale_guard, core.directory), SubAccountStops(core)
-        return servicers, (gate, stops, approvals, AccountScope(core.directory), scales, shards)
+        limits, scope = SubAccountLimits(core), AccountScope(core.directory)
+        return servicers, (gate, stops, limits, approvals, scope, scales, shards)
 
     def absent_services(self) -> list[str]:
         """The expected services that no process runs. Not on an arbiter."""

@@ -452,12 +452,14 @@ class EmergencyCloseResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., canceled_count: _Optional[int] = ...) -> None: ...
 
 class GetRiskSettingsRequest(_message.Message):
-    __slots__ = ("page_size", "page_token")
+    __slots__ = ("page_size", "page_token", "restricted_account_id")
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RESTRICTED_ACCOUNT_ID_FIELD_NUMBER: _ClassVar[int]
     page_size: int
     page_token: str
-    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    restricted_account_id: int
+    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., restricted_account_id: _Optional[int] = ...) -> None: ...
 
 class GetRiskSettingsResponse(_message.Message):
     __slots__ = ("header", "account_limits", "member_limits", "fee_schedules", "volumes", "restrictions", "next_page_token")

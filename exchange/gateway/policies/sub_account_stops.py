@@ -15,13 +15,11 @@ from exchange.errors import ClientFault
 from exchange.gateway.services.managed_records import write_record
 from exchange.model.enums import KillScope, Standing
 from exchange.rpc.access.kyc_status import GATES, SUSPENDED, Gate, find_account
-from exchange.rpc.access.sub_accounts import main_account, sub_accounts
+from exchange.rpc.access.sub_accounts import INHERITED, main_account, sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.ports import Core
 
 KILLED, DISABLED = "killed", "disabled"
-INHERITED = "auth.inherited_stops"
-"""True under KIND/MEMBER/ACCOUNT if that stop came from the main account, and so ends with it."""
 
 _ALREADY_SO = frozenset({"ALREADY_ENGAGED", "NOT_ENGAGED", "NO_CHANGE"})
 
@@ -69,14 +67,15 @@ class SubAccountStops:
         if is_real and self._is_stopped(kind, member, name) != stops:
             return 0  # a late retry of a command that has been undone
         if is_real and main_account(records, member, name) != name:
-            await self._mark(f"{kind}/{member}/{name}", call, inherited=False)
+            await mark_inherited(self._core, call, f"{kind}/{member}/{name}", inherited=False)
         for sub in sub_accounts(records, member, name):
             key = f"{kind}/{member}/{sub}"
-            if self._is_stopped(kind, member, sub) != stops and (stops or self._is_inherited(key)):
+            differs = self._is_stopped(kind, member, sub) != stops
+            if differs and (stops or is_inherited(self._core, key)):
                 response = await handler(_addressed(request, sub), call)
                 canceled += getattr(response, "canceled_count", 0)
                 if is_real:
-                    await self._mark(key, call, inherited=stops)
+                    await mark_inherited(self._core, call, key, inherited=stops)
         return canceled
 
     def _is_stopped(self, kind: str, member: str, name: str) -> bool:
@@ -89,12 +88,16 @@ class SubAccountStops:
         )
         return account.standing == Standing.DISABLED and not (gate and gate.reopens)
 
-    def _is_inherited(self, key: str) -> bool:
-        return bool(self._directory.records.decoded(INHERITED, key, bool))
 
-    async def _mark(self, key: str, call: Call, *, inherited: bool) -> None:
-        if self._is_inherited(key) != inherited:
-            await write_record(self._core, call, INHERITED, key, inherited)
+def is_inherited(core: Core, key: str) -> bool:
+    """Whether a control of a sub-account came from its main account."""
+    return bool(core.directory.records.decoded(INHERITED, key, bool))
+
+
+async def mark_inherited(core: Core, call: Call, key: str, *, inherited: bool) -> None:
+    """Record where a control of a sub-account came from."""
+    if is_inherited(core, key) != inherited:
+        await write_record(core, call, INHERITED, key, inherited)
 
 
 def _addressed(request: Any, account: str) -> Any:

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.engine.port import Engine
-from exchange.engine.risk_pages import BEGINNING, RiskPlace, next_place
+from exchange.engine.risk_pages import BEGINNING, RiskPlace, account_restrictions, next_place
 from exchange.engine.risk_views import PortfolioView, RiskView
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
@@ -197,7 +197,13 @@ class RiskServicer:
         operator_of(call.principal)
         size = page_size(request.page_size)
         after = _settings_place(request.page_token)
-        view = await self._core.query(lambda engine: engine.risk_settings(after, size))
+        if account := request.restricted_account_id:
+            first = after.ids[2] + 1 if request.page_token else 0
+            view = await self._core.query(
+                lambda engine: account_restrictions(engine.risk_settings, account, first, size)
+            )
+        else:
+            view = await self._core.query(lambda engine: engine.risk_settings(after, size))
         answer = to.describe_settings(view, self._core.directory)
         answer.header.CopyFrom(response_header(self._core))
         following = next_place(view, size)

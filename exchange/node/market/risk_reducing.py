@@ -17,6 +17,7 @@ from exchange.rpc.access.identities import (
     Credential,
     User,
 )
+from exchange.rpc.access.sub_accounts import INHERITED
 
 _ALWAYS = LOWERS_RISK | {CommandKind.RESTRICT}
 _BY_CONTENT = {
@@ -43,7 +44,7 @@ def passes_disk_reserve(body: bytes, count: int) -> bool:
         case DeleteRecord(namespace=namespace):
             return namespace in _ACCESS | _UPKEEP
         case PutRecord() as put:
-            return put.namespace in _UPKEEP or _ends_access(put)
+            return put.namespace in {*_UPKEEP, INHERITED} or _ends_access(put)
     return False
 
 

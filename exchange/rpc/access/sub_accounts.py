@@ -5,6 +5,21 @@ from __future__ import annotations
 from exchange.feeds.records import Records
 from exchange.model.shards import SUB_ACCOUNTS
 
+INHERITED = "auth.inherited_stops"
+"""True under the key of a stop, restriction or runaway limit that came from the main account."""
+
+INHERITED_LIMITS = (
+    ("max_order_notional",),
+    ("credit_limit",),
+    ("max_position", "max_position_display"),
+    ("max_order_qty", "max_order_qty_display"),
+    ("retail",),
+    ("collar_bp",),
+    ("concentration_bp",),
+    ("adv_bp",),
+)
+"""The limits that pass to a sub-account, each as the fields of AccountLimits that can hold it."""
+
 
 def sub_accounts(records: Records, member: str, account: str) -> list[str]:
     """The full names of an account's sub-accounts. Raises UnreadableRecord."""

@@ -7,12 +7,16 @@ value in the engine that the broker did not set is the venue's.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import chain
 from typing import Any
 
 import msgspec
 
-from exchange.api.v1.risk_service_pb2 import AccountLimits
+from exchange.api.v1.risk_service_pb2 import AccountLimits, GetRiskSettingsRequest
+from exchange.client import ClientError
 from exchange.errors import invalid
+from exchange.rpc.access.kyc_status import find_account
+from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, main_account
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.runtime import Context
 
@@ -32,16 +36,27 @@ async def limits_of(ctx: Context[Any], member: str, account: str) -> AccountLimi
     return (await ctx.home.client.portfolios(member, account))[0].limits
 
 
+def _venue_limit(ctx: Context[Any], key: str, limits: AccountLimits, field: str) -> int:
+    known = ctx.records.decoded(NAMESPACE, key, dict[str, Limit]) or {}
+    now = cash_text(cash_bound(getattr(limits, field), field))
+    is_brokers = field in known and now in known[field].broker
+    return cash_bound(known[field].venue if is_brokers else now, field)
+
+
 async def set_broker_limits(
     ctx: Context[Any], member: str, account: str, wanted: Mapping[str, str]
 ) -> None:
     """Replace the broker's limits. Raises ClientFault for one beyond the venue's."""
     key, limits = f"{member}/{account}", await limits_of(ctx, member, account)
-    known, during, after = ctx.records.decoded(NAMESPACE, key, dict[str, Limit]) or {}, {}, {}
+    main, during, after = main_account(ctx.records, member, account), {}, {}
+    inherited = limits if main == account else await limits_of(ctx, member, main)
     for field in FIELDS:
         now = cash_text(cash_bound(getattr(limits, field), field))
-        venue = known[field].venue if field in known and now in known[field].broker else now
-        ceiling, amount = cash_bound(venue, field), cash_bound(wanted[field], field)
+        ceiling = _venue_limit(ctx, key, limits, field)
+        if cash_text(ceiling) != now:  # the broker's value may have hidden a change of the main's
+            of_main = _venue_limit(ctx, f"{member}/{main}", inherited, field)
+            ceiling = min(ceiling or of_main, of_main or ceiling)
+        venue, amount = cash_text(ceiling), cash_bound(wanted[field], field)
         if wanted[field].strip() and not amount:
             raise invalid(field, "must be above 0; leave it empty for the venue's limit")
         if 0 < ceiling < amount:
@@ -60,10 +75,30 @@ async def inherit_limits(ctx: Context[Any], member: str, main: str, account: str
     """Give a new sub-account the limits of its main account. It stays a cash account."""
     limits, own = await limits_of(ctx, member, main), await limits_of(ctx, member, account)
     before = own.SerializeToString()
-    sizes = "max_position", "max_order_qty", "max_order_qty_display"
-    for field in (*FIELDS, *sizes, "retail", "collar_bp", "concentration_bp", "adv_bp"):
+    for field in chain(*INHERITED_LIMITS):
         setattr(own, field, getattr(limits, field))
     if record := ctx.records.get(NAMESPACE, f"{member}/{main}"):
         await ctx.put_record(NAMESPACE, f"{member}/{account}", record.value)
     if own.SerializeToString() != before:
         await ctx.client.set_account_limits(member, account, own)
+
+
+async def inherit_controls(ctx: Context[Any], member: str, main: str, account: str) -> None:
+    """Add the main account's restrictions and runaway limits. Every shard must answer."""
+    main_id = find_account(ctx.directory, member, main).account_id
+    settings = await ctx.client.whole(GetRiskSettingsRequest(restricted_account_id=main_id))
+    for row in settings.restrictions:
+        if (row.member, row.account) != (member, main):
+            continue  # from a node of an earlier release, which ignores the filter
+        row.account = account
+        try:
+            await ctx.client.add_restriction(row, f"inherited from {main}")
+        except ClientError as error:
+            if error.reason != "ALREADY_RESTRICTED":
+                raise
+    read = ctx.home.client.runaway_limits
+    own = {x.limits.currency for x in await read(member, account) if x.limits.account}
+    for limits in (status.limits for status in await read(member, main)):
+        if limits.account and limits.currency not in own:
+            limits.account = account
+            await ctx.client.set_runaway_limits(limits)

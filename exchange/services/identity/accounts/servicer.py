@@ -23,7 +23,12 @@ from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_member
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
-from exchange.services.identity.accounts.limits import FIELDS, inherit_limits, set_broker_limits
+from exchange.services.identity.accounts.limits import (
+    FIELDS,
+    inherit_controls,
+    inherit_limits,
+    set_broker_limits,
+)
 from exchange.services.identity.accounts.opening import open_account, request_id
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
@@ -187,9 +192,15 @@ class AccountServicer:
                 raise ClientFault("FAILED_PRECONDITION", f"this venue allows {limit} sub-accounts")
             await open_account(ctx, member, name, who.user)
             await inherit_limits(ctx, member, main, name)
+            await inherit_controls(ctx, member, main, name)
             await ctx.client.call(SetKycStatusRequest(member=member, account=name, status=APPROVED))
             listed = msgspec.json.encode([*others, name])
             await ctx.put_record(SUB_ACCOUNTS, f"{member}/{main}", listed)
+            # The nodes pass changes on once they have the list. Catch up with those before that.
+            if ctx.is_sharded:
+                await ctx.client.await_copies()
+            await inherit_limits(ctx, member, main, name)
+        await inherit_controls(ctx, member, main, name)
         if (
             kyc_status(ctx.records, find_account(ctx.directory, member, main).account_id)
             in BLOCKING

@@ -13,6 +13,7 @@ from exchange.api.v1.customer_service_pb2 import (
     SwitchAccountRequest,
 )
 from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest, SetKycStatusRequest
+from exchange.client.messages import Restriction
 from exchange.rpc.access.kyc_status import find_account
 from tests.customer_rig import enrolled
 from tests.service_rig import eventually
@@ -29,7 +30,14 @@ async def test_every_shard_knows_a_sub_account_with_its_limits_and_review(tmp_pa
         await v.admin.create_user("c1", "investor", member="alice", account="c1")
         await v.admin.adjust_cash("alice", "c1", "USD", "100", reason="wire")
         own = v.client(token=(await enrolled(v, "c1")).token)
+        rows = [Restriction(member="alice", account="c1", symbol=x) for x in ("", "XYZ")]
+        for row in rows:
+            await v.admin.add_restriction(row, "insider")
         await own.call(OpenAccountRequest(name="bot"))
+        for change, count in ((v.admin.remove_restriction, 4), (v.admin.add_restriction, 0)) * 2:
+            assert len((await v.admin.pinned("s2").risk_settings()).restrictions) == count
+            for row in rows:
+                await change(row, "review")
         await own.call(MoveCashRequest(source="c1", target="c1.bot", asset="USD", amount="40"))
         assert [one.cash["USD"] for one in await own.rows(ListOwnAccountsRequest())] == ["60", "40"]
         session = (await own.call(SwitchAccountRequest(account="c1.bot"))).session

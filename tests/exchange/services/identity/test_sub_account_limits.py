@@ -1,0 +1,104 @@
+"""What staff set on the account c1 also holds for its sub-accounts."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.api.v1.customer_service_pb2 import LimitAccountRequest, OpenAccountRequest
+from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest
+from exchange.api.v1.risk_service_pb2 import (
+    ACCOUNT_TYPE_CASH,
+    ACCOUNT_TYPE_MARGIN,
+    GetRiskSettingsRequest,
+)
+from exchange.client.messages import AccountLimits, Restriction, RunawayLimits
+from exchange.model.codec import encode_command
+from exchange.model.record_store import PutRecord
+from exchange.model.reject import RejectReason
+from exchange.node.market.risk_reducing import passes_disk_reserve
+from exchange.rpc.access.kyc_status import find_account
+from tests.customer_rig import enrolled
+from tests.service_rig import refusal, venue
+
+
+@pytest.fixture
+async def v(tmp_path):
+    async with venue(tmp_path, "identity", config={"identity": {"sub_accounts_max": 3}}) as v:
+        await v.admin.call(SetAccountPolicyRequest(cash_only=True))
+        await v.admin.create_account("alice", "c1", independent=True)
+        await v.admin.create_user("c1", "investor", member="alice", account="c1")
+        v.own = v.client(token=(await enrolled(v, "c1")).token)
+        for name in ("early", "named"):
+            await v.own.call(OpenAccountRequest(name=name))
+        yield v
+
+
+async def test_restrictions(v):
+    def row(account, symbol="ABC"):
+        return Restriction(member="alice", account=account, symbol=symbol)
+
+    async def is_refused(account, symbol="ABC"):
+        result = await v.client("alice").submit_order(symbol, "buy", 1, "100", account=account)
+        return result.reject_reason == RejectReason.RESTRICTED
+
+    await v.admin.add_restriction(row("c1"), "insider", request_id="first")
+    await v.own.call(OpenAccountRequest(name="late"))
+    for name in ("c1.early", "c1.late"):
+        assert await is_refused(name)
+        assert not await is_refused(name, "XYZ")
+    await v.admin.add_restriction(row("c1.named"), "another case")
+    assert await refusal(v.admin.add_restriction(row("c1", "NONE"), "typo")) == "UNKNOWN_TARGET"
+
+    await v.admin.add_restriction(row("c1", ""), "review")
+    number = find_account(v.node.core.directory, "alice", "c1").account_id
+    paged = await v.admin.whole(GetRiskSettingsRequest(restricted_account_id=number, page_size=1))
+    assert list(paged.restrictions) == [row("c1", ""), row("c1")]
+    for symbol in ("", "ABC"):
+        await v.admin.remove_restriction(row("c1", symbol), "cleared")
+    await v.admin.add_restriction(row("c1"), "insider", request_id="first")
+    assert list((await v.admin.risk_settings()).restrictions) == [row("c1.named")]
+
+
+async def test_limits(v):
+    async def limit(account, most, kind=ACCOUNT_TYPE_CASH):
+        limits = AccountLimits(account_type=kind, max_order_notional=most)
+        await v.admin.set_account_limits("alice", account, limits)
+
+    async def of_subs():
+        rows = [x for x in (await v.admin.risk_settings()).account_limits if "." in x.account]
+        assert {x.account_type for x in rows} == {ACCOUNT_TYPE_CASH}
+        return [x.max_order_notional for x in rows]
+
+    await limit("c1.named", "50")
+    for most in ("100", "200", "0"):
+        await limit("c1", most, ACCOUNT_TYPE_MARGIN)
+        assert await of_subs() == [most, "50"]
+    broker = v.client(token=await v.user_token("desk", "broker", member="alice"))
+    await broker.call(LimitAccountRequest(account="c1.early", max_order_notional="10"))
+    await limit("c1", "20")
+    assert await of_subs() == ["10", "20"]
+    await broker.call(LimitAccountRequest(account="c1.early"))
+    assert await of_subs() == ["20", "20"]
+
+
+async def test_runaway_limits(v):
+    async def limit(account, most):
+        terms = {"window_ns": 10**9, "max_executions": most} if most else {}
+        await v.admin.set_runaway_limits(RunawayLimits(member="alice", account=account, **terms))
+
+    async def present():
+        return {x.limits.account: x.limits.max_executions for x in await v.admin.runaway_limits()}
+
+    await limit("c1", 5)
+    await limit("c1.named", 2)
+    await v.own.call(OpenAccountRequest(name="late"))
+    assert await present() == {"c1": 5, "c1.early": 5, "c1.named": 2, "c1.late": 5}
+    await limit("c1", 7)
+    assert await present() == {"c1": 7, "c1.early": 7, "c1.named": 2, "c1.late": 7}
+    await limit("c1", 0)
+    assert await present() == {"c1.named": 2}
+
+
+def test_a_full_disk_does_not_keep_a_stop_from_the_sub_accounts():
+    mark = PutRecord(0, "auth.inherited_stops", "killed/alice/c1.bot", b"true", "1", "root")
+    assert passes_disk_reserve(encode_command(mark), 1)
