@@ -204,7 +204,7 @@ class GatewayServer:
                 "RecordService": RecordServicer(core),
                 "RiskService": RiskServicer(core),
                 "RunawayService": RunawayServicer(core),
-                "ShardTransferService": ShardTransferServicer(core),
+                "ShardTransferService": ShardTransferServicer(core, shards),
             },
             Audience.READING: {
                 "BackupService": BackupServicer(self._config, credentials.secret_box.path),

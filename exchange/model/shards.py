@@ -12,6 +12,8 @@ ROWS_MAX = 200
 
 MAP, SYMBOLS, SELF = "shard.map", "shard.symbol", "shard.self"
 COPIED, CONTROLS = "shard.copied", "shard.control"
+HALTS = "halt/"
+"""In CONTROLS: with an asset class, or 0 for the market, the key of its last halt or resume."""
 SELF_KEY, HOME_KEY = "name", "home"
 HALTED_KEY = "halted"
 """In SELF: the time of the last halted start, in nanoseconds. No older resume is replayed."""

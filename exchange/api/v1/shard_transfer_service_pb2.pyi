@@ -275,10 +275,12 @@ class UpdateParcelResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ...) -> None: ...
 
 class ImportSymbolRequest(_message.Message):
-    __slots__ = ("step",)
+    __slots__ = ("step", "known_halts")
     STEP_FIELD_NUMBER: _ClassVar[int]
+    KNOWN_HALTS_FIELD_NUMBER: _ClassVar[int]
     step: MoveStep
-    def __init__(self, step: _Optional[_Union[MoveStep, _Mapping]] = ...) -> None: ...
+    known_halts: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, step: _Optional[_Union[MoveStep, _Mapping]] = ..., known_halts: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ImportSymbolResponse(_message.Message):
     __slots__ = ("header", "poss_dup")

@@ -33,7 +33,7 @@ from exchange.client.orders.commands import new_id
 from exchange.model import shard_moves as model
 from exchange.model.shard_moves import Move, Step
 from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import SYMBOLS, Placement
+from exchange.model.shards import CONTROLS, HALTS, SYMBOLS, Control, Placement
 from exchange.model.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
@@ -77,10 +77,11 @@ class _Mover:
         arrived, version = await self._step_on(self._target)
         if not arrived.state:
             await self._copy()
-            await self._or_refuse(self._target, version, self._import(self._target, version))
+            arrival = self._import(self._target, version, left_version)
+            await self._or_refuse(self._target, version, arrival)
             return None
         if arrived.state == model.REFUSED and left.state == model.EXPORTED:
-            await self._import(self._source, left_version)
+            await self._import(self._source, left_version, left_version)
             return None
         if arrived.state == model.IMPORTED:
             for shard in (self._target, self._source, self._home):
@@ -119,8 +120,9 @@ class _Mover:
         export = self._source.transfer_call("ExportSymbol", request, request.step.request_id)
         await self._or_refuse(self._source, version, export)
 
-    async def _import(self, shard: Client, version: int) -> None:
-        request = pb.ImportSymbolRequest(step=self._next(version))
+    async def _import(self, shard: Client, version: int, export_version: int) -> None:
+        known = await halts_before(self._source, export_version)
+        request = pb.ImportSymbolRequest(step=self._next(version), known_halts=known)
         await shard.transfer_call("ImportSymbol", request, request.step.request_id)
 
     def _next(self, version: int) -> pb.MoveStep:
@@ -165,6 +167,12 @@ class _Mover:
 async def _rules_version(shard: Client) -> int:
     status = await shard.call(GetStatusRequest())
     return int(status.nodes[0].rules_version)
+
+
+async def halts_before(shard: Client, version: int) -> list[str]:
+    """The request ids of a shard's last halts and resumes, if older than a record's version."""
+    records = await shard.list_records(CONTROLS, HALTS)
+    return [_decoded(one, Control).request_id for one in records if one.version < version]
 
 
 async def update_parcel(shard: Client, parts: list[pb.ParcelPart], size: int = AT_ONCE) -> None:

@@ -32,6 +32,7 @@ from exchange.model.shards import (
     COMPARED,
     CONTROLS,
     HALTED_KEY,
+    HALTS,
     MIRROR,
     PINNED,
     SELF,
@@ -50,6 +51,7 @@ class ShardGuard:
     """The policy. On a venue without shards it passes everything through.
 
     Attributes:
+        controlling: held from a control until its record, so that no symbol arrives in between.
         listing: held while symbols are listed or placed, so that no two shards get the same one.
     """
 
@@ -58,7 +60,7 @@ class ShardGuard:
         self._directory = core.directory
         self._shards = core.directory.shards
         self._controls: dict[str, tuple[Rpc, Handler]] = {}
-        self._controlling = asyncio.Lock()
+        self.controlling = asyncio.Lock()
         self.listing = asyncio.Lock()
 
     def __call__(self, method: MethodDescriptor, handler: Handler) -> Handler:
@@ -181,7 +183,7 @@ class ShardGuard:
         if not scope or call.routing == PINNED or getattr(request, "validate_only", False):
             return await handler(request, call)
         raw, operator = request.SerializeToString(), call.principal.name
-        async with self._controlling:
+        async with self.controlling:
             control = Control(rpc.name, raw, request.request_id, operator, time.time_ns())
             try:
                 response = await handler(request, call)
@@ -201,7 +203,7 @@ class ShardGuard:
             request = rpc.request_class.FromString(control.request)
         except (UnreadableRecord, DecodeError, KeyError):
             raise invalid("records", f"{CONTROLS}/{scope} is not a market-wide control") from None
-        async with self._controlling:
+        async with self.controlling:
             last = self._directory.records.decoded(CONTROLS, scope, Control)
             if last and (last.request_id == control.request_id or last.ts_ns >= control.ts_ns):
                 return
@@ -248,7 +250,7 @@ def _kill_scope(request: Any) -> str:
 
 
 _SCOPES: dict[str, Callable[[Any], str]] = {
-    "halt": lambda request: "" if request.symbol else f"halt/{request.asset_class}",
+    "halt": lambda request: "" if request.symbol else f"{HALTS}{request.asset_class}",
     "kill_switch": _kill_scope,
     "emergency_close": lambda _: f"kill/{KillScope.MARKET.value}//",
 }

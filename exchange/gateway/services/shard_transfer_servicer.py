@@ -13,12 +13,13 @@ import msgspec
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.gateway.services.admin_desk import AdminDesk, Signature
+from exchange.gateway.services.missed_halts import halting_writes
 from exchange.gateway.services.transfer_totals import debited
 from exchange.model import shard_moves as model
 from exchange.model.codec import encode_command
-from exchange.model.command import Command, Halt
-from exchange.model.enums import InstrumentStatus
+from exchange.model.command import Command
 from exchange.model.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.risk import POSITION_MAX
 from exchange.model.rules_version import RULES_10
@@ -30,7 +31,6 @@ from exchange.model.shard_transfer import (
     ImportSymbol,
     MoveFunds,
 )
-from exchange.model.shards import CONTROLS, HALTED_KEY, SELF, Control
 from exchange.model.transfer import OUTSIDE, Transfer, TransferLeg
 from exchange.model.units import TEXT_MAX
 from exchange.rpc.access.permissions import Permission, allows
@@ -50,8 +50,8 @@ T = TypeVar("T")
 class ShardTransferServicer:
     """Answers ShardTransferService."""
 
-    def __init__(self, core: Core) -> None:
-        self._core, self._desk = core, AdminDesk(core)
+    def __init__(self, core: Core, guard: ShardGuard) -> None:
+        self._core, self._desk, self._guard = core, AdminDesk(core), guard
         self._directory = core.directory
         self._shards, self._records = core.directory.shards, core.directory.records
         self._booking = asyncio.Lock()
@@ -260,23 +260,18 @@ class ShardTransferServicer:
     async def ImportSymbol(
         self, request: pb.ImportSymbolRequest, call: Call
     ) -> pb.ImportSymbolResponse:
-        """Take a symbol in."""
+        """Take a symbol in, under the halts that it missed."""
         command = ImportSymbol(*self._step(request.step, model.IMPORTED, call))
-        if not self._is_empty_and_halted():
-            return await self._desk.answer(command, pb.ImportSymbolResponse)
-        halt = Halt(0, 0, 0, secrets.token_hex(12), command.operator, "the market started halted")
-        outcome = await self._core.submit(encode_command(command) + encode_command(halt), 2)
-        imported = read_outcome(outcome._replace(command_count=1), self._directory)
+        async with self._guard.controlling:
+            await self._core.query(lambda _: None)  # lets the copy of the records catch up
+            writes = halting_writes(self._directory, command, request.known_halts)
+            if not writes:
+                return await self._desk.answer(command, pb.ImportSymbolResponse)
+            body = b"".join(map(encode_command, writes)) + encode_command(command)
+            outcome = await self._core.submit(body, len(writes) + 1)
+        imported = read_outcome(outcome, self._directory)
         header = response_header(self._core, outcome.batch.head.log_index)
         return pb.ImportSymbolResponse(header=header, poss_dup=imported.poss_dup)
-
-    def _is_empty_and_halted(self) -> bool:
-        """Whether a halted start awaits its resume, with no instrument here to carry the halt."""
-        halted_ns = self._records.decoded(SELF, HALTED_KEY, int) or 0
-        last = self._records.decoded(CONTROLS, "halt/0", Control) if halted_ns else None
-        if not halted_ns or (last and last.rpc == "ResumeTrading" and last.ts_ns > halted_ns):
-            return False
-        return all(one.status != InstrumentStatus.ACTIVE for one in self._directory.instruments())
 
     def _step(
         self, step: pb.MoveStep, state: str, call: Call

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
-from exchange.client.calls.symbol_move import update_parcel
+from exchange.client.calls.symbol_move import halts_before, update_parcel
 from exchange.client.errors import NotFoundError, RefusedError
 from exchange.client.orders.commands import new_id
 from exchange.model import shard_moves as model
@@ -147,7 +147,10 @@ class _Symbol:
         shard = self._shards[export.shard if self.is_moving else name]
         await update_parcel(shard, [pb.ParcelPart(key=k, value=v) for k, v in parcel.items()])
         if not self.is_moving:  # else the move goes on by itself, now that it has its parcel
-            request = pb.ImportSymbolRequest(step=self._next(name, export.step.number))
+            request = pb.ImportSymbolRequest(
+                step=self._next(name, export.step.number),
+                known_halts=await halts_before(self._shards[export.shard], export.version),
+            )
             await shard.transfer_call("ImportSymbol", request, request.step.request_id)
             for each in self._shards:
                 await self._discard(each, export.step.number)
