@@ -28,6 +28,7 @@ from cli.security.revocation_list import (
     revoked_now,
     write_list,
 )
+from exchange.config.node_config import SECRETS_KEY_FILE
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
@@ -151,7 +152,7 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
 
     The authority keeps its key and its name, so that nodes with old and with new certificates trust
     each other: they can be changed one after the other. What was revoked is not made again, and
-    stays revoked.
+    stays revoked. The key of the API secrets, which a local cluster keeps here, is copied.
 
     Raises PkiError: there is no authority in `old`, or `new` holds something.
     """
@@ -164,6 +165,8 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
         addresses = [text for text in one.names if not text.startswith(f"{role}:")]
         made.append(issue(new, role, name, addresses=addresses, days=days))
     write_list(new, *_authority(new), _revoked(old))
+    if (old / SECRETS_KEY_FILE).exists() and not (new / SECRETS_KEY_FILE).exists():
+        _create(new / SECRETS_KEY_FILE, (old / SECRETS_KEY_FILE).read_bytes(), KEY_MODE)
     return made
 
 

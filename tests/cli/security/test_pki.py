@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from cli.security.pki import MEMBER, NODE, OPERATOR, PkiError, init, issue, renew, revoke, show
+from exchange.rpc.access.sealed_secrets import create_key_file
 from tests.cli.conftest import run
 
 
@@ -122,6 +123,16 @@ def test_renewed_identities_and_old_ones_trust_each_other(tmp_path: Path) -> Non
         assert ("URI", "node:n2") in shake_hands(server, client)["subjectAltName"]
     with pytest.raises(PkiError, match="not empty"):
         renew(old, new)
+
+
+def test_renewal_keeps_the_key_of_the_api_secrets(tmp_path: Path) -> None:
+    """The new directory takes the place of the old one, where a local cluster keeps that key."""
+    old, new = tmp_path / "old", tmp_path / "new"
+    init(old, ["n1"])
+    create_key_file(old / "secrets.key")
+    renew(old, new)
+    assert (new / "secrets.key").read_bytes() == (old / "secrets.key").read_bytes()
+    assert mode(new / "secrets.key") == 0o600
 
 
 def test_another_authority_is_trusted_beside_the_first_one(tmp_path: Path) -> None:
