@@ -2,11 +2,15 @@ site_name: Lockstep
 site_dir: build/site
 strict: true
 hooks: [tests/manual/site_hooks.py]
-plugins: [search]
+plugins: [search, offline]
+extra:
+  # Written by the hooks. With this name, the offline plugin does not load one from another host.
+  polyfills: [assets/iframe-worker.js]
+extra_css: [site.css]
 theme:
   name: material
   font: false # nothing is loaded from other hosts
-  features: [navigation.tabs, content.code.copy, search.highlight]
+  features: [navigation.tabs, navigation.footer, content.code.copy, search.highlight]
 markdown_extensions:
   - pymdownx.superfences
   - toc: {permalink: true}
