@@ -6,7 +6,7 @@ It stores nothing: after a start or any failure it compares everything, and then
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Container, Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -180,15 +180,15 @@ class Copier:
         shard = self._shard
         wanted, there = await self._home.risk_settings(), await shard.risk_settings()
         for row in _differing(wanted.account_limits, there.account_limits, "member", "account"):
-            await shard.set_account_limits(row.member, row.account, row)
+            await _if_owner_is_copied(shard.set_account_limits(row.member, row.account, row))
         for row in _differing(wanted.member_limits, there.member_limits, "member"):
-            await shard.set_member_limits(row.member, row)
+            await _if_owner_is_copied(shard.set_member_limits(row.member, row))
         for row in _differing(wanted.fee_schedules, there.fee_schedules, "symbol", "tier"):
             if not row.symbol:
                 await shard.set_fee_schedule(row)
         for row in wanted.restrictions:
             if not row.symbol and row not in there.restrictions:
-                await shard.add_restriction(row, REASON)
+                await _if_owner_is_copied(shard.add_restriction(row, REASON))
         for row in there.restrictions:
             if not row.symbol and row not in wanted.restrictions:
                 await shard.remove_restriction(row, REASON)
@@ -197,7 +197,7 @@ class Copier:
     async def _copy_runaway_limits(self) -> None:
         wanted, there = await _runaway_limits(self._home), await _runaway_limits(self._shard)
         for row in _differing(wanted, there, "member", "account", "currency"):
-            await self._shard.set_runaway_limits(row)
+            await _if_owner_is_copied(self._shard.set_runaway_limits(row))
 
     async def _report(self, progress: Progress) -> None:
         if progress != self._reported:
@@ -209,6 +209,18 @@ class Copier:
 async def _send(shard: AsyncClient, name: str, **rows: Any) -> int:
     request = pb.CopySharedStateRequest(shard=name, state=pb.SharedState(**rows))
     return int((await shard.api(ShardServiceStub).CopySharedState(request)).header.epoch)
+
+
+async def _if_owner_is_copied(setting: Awaitable[object]) -> None:
+    """Write a setting, unless its member or account is newer than the changes copied so far.
+
+    The setting is then a later change too, so a later round copies both.
+    """
+    try:
+        await setting
+    except ClientError as error:
+        if error.reason not in {"UNKNOWN_MEMBER", "UNKNOWN_ACCOUNT", "UNKNOWN_TARGET"}:
+            raise
 
 
 async def _copy_accounts(
