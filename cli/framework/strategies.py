@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 
 from cli.framework import exit_codes
+from exchange.files.extras import install_hint
 from exchange.files.safe_text import printable
 
 settings_option = click.option(
@@ -28,7 +29,7 @@ class Refusal(click.ClickException):
 def refusing_bad_input(strategy: str = "") -> Iterator[None]:
     """Show bad data or options in one line. An error within the strategy keeps its traceback."""
     if not all(map(find_spec, ("pyarrow", "databento_dbn"))):
-        raise Refusal("strategies and replays need: pip install 'lockstep-exchange[data]'")
+        raise Refusal(f"strategies and replays need: {install_hint('data')}")
     try:
         yield
     except ValueError as error:

@@ -10,6 +10,7 @@ import msgspec
 
 from exchange.config.address import is_loopback
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 
 _NEEDS = ("opentelemetry.sdk", "opentelemetry.exporter.otlp.proto.grpc")
 
@@ -49,4 +50,4 @@ def check_tracing(config: TracingConfig) -> None:
     except ModuleNotFoundError:
         is_installed = False
     if not is_installed:
-        raise OperatorFault("tracing.endpoint needs: pip install 'lockstep-exchange[tracing]'")
+        raise OperatorFault(f"tracing.endpoint needs: {install_hint('tracing')}")

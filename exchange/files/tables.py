@@ -20,6 +20,7 @@ from itertools import islice
 from pathlib import Path
 
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.files.safe_text import FORMULA_STARTS, cell_text
 from exchange.files.text import FILE_BYTES_MAX, decode, read_bytes
 from exchange.model.spelling import folded, suggestion
@@ -234,7 +235,7 @@ def _worksheet(raw: bytes, names: Collection[str], wanted: str | None, rows_max:
     try:
         sheets = dict(_worksheets(raw, rows_max))
     except ModuleNotFoundError:
-        raise ValueError("reading xlsx needs: pip install 'lockstep-exchange[xlsx]'") from None
+        raise ValueError(f"reading xlsx needs: {install_hint('xlsx')}") from None
     except (zipfile.BadZipFile, KeyError, SyntaxError, OSError) as error:
         raise ValueError(f"is not a readable xlsx workbook: {error}") from error
     if wanted:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, date, timedelta
 from typing import Any
 
+from exchange.files.extras import install_hint
 from exchange.schedule.faults import ScheduleFault
 
 ALWAYS = "24/7"
@@ -123,6 +124,6 @@ def _library() -> Any:
         raise ScheduleFault(
             "CALENDAR_EXTRA_MISSING",
             f"calendars other than {ALWAYS} come from exchange-calendars, which is not installed: "
-            "pip install 'lockstep-exchange[calendar]'",
+            f"{install_hint('calendar')}",
         ) from error
     return exchange_calendars

@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from exchange.files.extras import install_hint
 from exchange.model import command as c
 from exchange.model import event_columns
 from exchange.model.batch import EventBatch
@@ -79,7 +80,7 @@ class BulkResult:
         try:
             arrow = importlib.import_module("pyarrow")
         except ModuleNotFoundError as error:
-            error.add_note("trade_table needs: pip install 'lockstep-exchange[sim]'")
+            error.add_note(f"trade_table needs: {install_hint('sim')}")
             raise
         columns = self.trade_columns().items()
         return arrow.table(

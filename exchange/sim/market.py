@@ -9,6 +9,7 @@ from msgspec import structs
 
 from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import ENGINE_NAMES, Engine, InstrumentView, OrderView
+from exchange.files.extras import install_hint
 from exchange.model import command as c
 from exchange.model.enums import Phase, Side
 from exchange.model.instrument import Instrument
@@ -125,7 +126,7 @@ class Market(RiskControls, Perpetuals):
         try:
             from exchange.sim.bulk import submit_many  # noqa: PLC0415 - NumPy is optional
         except ModuleNotFoundError as error:
-            error.add_note("submit_many needs: pip install 'lockstep-exchange[sim]'")
+            error.add_note(f"submit_many needs: {install_hint('sim')}")
             raise
         return submit_many(self._log, table, columns)
 

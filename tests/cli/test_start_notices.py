@@ -1,4 +1,4 @@
-"""An incomplete installation says what it lacks in one line."""
+"""An incomplete installation, or a context for another venue, is one line at start."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ import sys
 
 import pytest
 
-from cli.local.engine_notice import warn_without_native_engine
+from cli.framework.connection import resolve
+from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
 from exchange.engine.build import BUILT_ENGINES, EXTENSION
 from exchange.errors import OperatorFault
 from exchange.services.runtime.definition import choose_services
@@ -36,3 +37,34 @@ def test_only_a_missing_native_engine_is_reported(monkeypatch, capsys):
 
     [line] = capsys.readouterr().err.splitlines()
     assert "C++20 compiler" in line
+
+
+def test_a_uv_tool_is_not_told_to_use_pip(monkeypatch, tmp_path):
+    choose_services(["web"])  # imports it before the prefix changes
+    (tmp_path / "uv-receipt.toml").touch()
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setitem(sys.modules, "aiohttp", None)
+
+    with pytest.raises(OperatorFault, match="needs aiohttp: `uv tool install` again"):
+        choose_services(["web"])
+
+
+@pytest.mark.parametrize(
+    ("context", "is_other"),
+    [
+        ('endpoints = "a.example.com:7001"', True),
+        ('endpoints = "127.0.0.1:7001"\ncacert = "ca.pem"', True),
+        ('endpoints = ["127.0.0.1:7002", "127.0.0.1:7001"]', False),
+        ('output = "json"', False),
+    ],
+)
+def test_a_context_for_another_venue_is_reported(monkeypatch, tmp_path, capsys, context, is_other):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "config.toml").write_text(f'current = "prod"\n[contexts.prod]\n{context}')
+    monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "config.toml"))
+
+    warn_of_other_context(7001)
+
+    assert ("EXCTL_CONFIG=/dev/null" in capsys.readouterr().err) == is_other
+    monkeypatch.setenv("EXCTL_CONFIG", "/dev/null")
+    assert (resolve({}).endpoints, resolve({}).tls) == ("127.0.0.1:7001", {})

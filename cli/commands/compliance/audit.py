@@ -29,6 +29,7 @@ from cli.framework.params import Whole
 from cli.framework.times import show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -250,7 +251,7 @@ def _write(app: App, out: Path | None, document: str) -> None:
 
 def _trusted(path: Path) -> list[PublicKey]:
     if not importlib.util.find_spec("zstandard"):
-        raise OperatorFault("verification needs: pip install 'lockstep-exchange[compliance]'")
+        raise OperatorFault(f"verification needs: {install_hint('compliance')}")
     from exchange.files.documents import load
     from exchange.services.audit.heads import KeyList
 

@@ -21,6 +21,7 @@ from cli.framework.params import Whole
 from cli.framework.times import PAST, show_time
 from cli.framework.verb import App, Verb, code_of, noun, tell, with_app
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 
 if TYPE_CHECKING:
     from exchange.services.history.dbn import DbnOptions
@@ -55,7 +56,7 @@ def history_files(app: App, store: str | None, symbols: Sequence[str] = ()) -> I
     from exchange.services.runtime.history.files import ServedFiles, history_api, open_store
 
     if not all(map(importlib.util.find_spec, ("pyarrow", "duckdb", "databento_dbn"))):
-        raise OperatorFault("history needs: pip install 'lockstep-exchange[data]'")
+        raise OperatorFault(f"history needs: {install_hint('data')}")
     if store is None and app.connection.shard:
         app.drive(lambda: asyncio.sleep(0))  # finds the shard's endpoints
     connection = app.connection

@@ -11,11 +11,11 @@ import click
 
 from cli.framework import exit_codes
 from cli.framework.params import NUMBER, Whole
-from cli.local.engine_notice import warn_without_native_engine
 from cli.local.local_auth import has_auth, local_token, turn_on_auth
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import services_notice
+from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
 from exchange.model.shard_transfer import SHARDS_MAX
 from storage.marker import MARKER_FILE
 
@@ -105,6 +105,7 @@ def up_command(
     if auth:
         _prepare_auth(data, port, single=single, is_plain=not (demo or shards))
     warn_without_native_engine()
+    warn_of_other_context(port)
     if detach:
         options = ["--single"] if single else []
         options += ["--port", str(port), *(["--shards", str(shards)] if shards else [])]

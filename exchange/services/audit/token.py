@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.redaction import describe
 
 _FORM = "pkcs11:token=LABEL;object=PREFIX?module-path=/LIBRARY&pin-source=/FILE"
@@ -50,7 +51,7 @@ class Token:
         try:
             import pkcs11
         except ImportError as error:
-            raise OperatorFault("audit.pkcs11: pip install 'lockstep-exchange[pkcs11]'") from error
+            raise OperatorFault(f"audit.pkcs11: {install_hint('pkcs11')}") from error
         try:
             pin = Path(self._uri["pin-source"].removeprefix("file:")).read_text("utf-8-sig").strip()
             token = pkcs11.lib(self._uri["module-path"]).get_token(token_label=self._uri["token"])

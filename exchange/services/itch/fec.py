@@ -6,6 +6,7 @@ from itertools import accumulate
 from struct import Struct
 
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.services.itch.mold import HEADER, PAYLOAD_MAX
 
 GROUP, PARITY = 16, 4
@@ -23,7 +24,7 @@ class Fec:
         try:
             from pyeclib.ec_iface import ECDriver
         except ImportError as error:
-            raise OperatorFault("FEC needs: pip install 'lockstep-exchange[fec]'") from error
+            raise OperatorFault(f"FEC needs: {install_hint('fec')}") from error
         self._driver = ECDriver(k=GROUP, m=PARITY, ec_type="isa_l_rs_cauchy")
         self._headers = [
             one[:-SHARD_BYTES] for one in self._driver.encode(bytes(GROUP * SHARD_BYTES))

@@ -12,6 +12,7 @@ import msgspec
 
 from exchange.config.installed_services import service_names as service_names  # noqa: PLC0414
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 
 
 class NoConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -53,7 +54,7 @@ class Service:
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""
         absent = [name for name in self.needs if importlib.util.find_spec(name) is None]
-        install = f"pip install 'lockstep-exchange[{self.extra}]'"
+        install = install_hint(self.extra)
         return f"needs {', '.join(absent)}: {install}" if absent else ""
 
 
@@ -88,7 +89,7 @@ def _skipped_note(names: Collection[str]) -> str:
     console = ", so there is no console" if "web" in names else ""
     return (
         f"packages are missing for these services{console}: {', '.join(names)}. "
-        "To add them: pip install 'lockstep-exchange[all]'"
+        f"To add them: {install_hint('all')}"
     )
 
 

@@ -18,6 +18,7 @@ from alembic.operations import Operations
 
 from exchange.client.feeds.events import Position
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.model.stored_format import check_format
 from exchange.redaction import conceal
 from exchange.services.runtime.store_errors import CannotOpenStore, StoreUnavailable
@@ -293,7 +294,7 @@ def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
         ) from None  # the cause quotes the URL
     except ImportError as error:
         raise OperatorFault(
-            f"{name}.database needs {error.name}: pip install 'lockstep-exchange[postgres]'"
+            f"{name}.database needs {error.name}: {install_hint('postgres')}"
         ) from error
     if is_sqlite:
         sa.event.listen(engine, "connect", _configure_sqlite)

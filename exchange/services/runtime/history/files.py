@@ -14,6 +14,7 @@ from exchange.api.v1 import history_service_pb2 as pb
 from exchange.api.v1.history_service_pb2_grpc import HistoryServiceStub
 from exchange.client.calls.service import Api, ServiceCalls
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.model.units import NS_PER_S
 from storage.durable import fsync_directory, new_file
 
@@ -95,7 +96,7 @@ class S3Files:
         try:
             import boto3
         except ImportError as error:
-            raise OperatorFault(f"{url} needs: pip install 'lockstep-exchange[s3]'") from error
+            raise OperatorFault(f"{url} needs: {install_hint('s3')}") from error
         self._url = url
         self._bucket, _, self._prefix = (url[len("s3://") :].rstrip("/") + "/").partition("/")
         if ":" in self._bucket and "@" in url:

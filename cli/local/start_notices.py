@@ -1,0 +1,37 @@
+"""Warnings about the installation and the user's settings, printed when an exchange starts."""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+
+import click
+
+
+def warn_without_native_engine() -> None:
+    """Print one line on stderr if only the Python engine is installed. Loads neither engine."""
+    if importlib.util.find_spec("exchange.engine.native._core") is None:
+        click.echo(
+            "exchange: the native engine is not built, so the much slower Python engine runs; "
+            "install a C++20 compiler and Python's headers, then rebuild and reinstall Lockstep",
+            err=True,
+        )
+
+
+def warn_of_other_context(port: int) -> None:
+    """Say so if commands meant for the local exchange at `port` would go to another venue."""
+    from cli.framework.contexts import context_settings
+
+    try:
+        settings = context_settings(os.environ.get("EXCTL_CONTEXT"))
+    except click.UsageError as error:
+        click.echo(f"exchange: exctl will not work: {error.message}", err=True)
+        return
+    endpoints = settings.get("endpoints", "")
+    is_local = {f"127.0.0.1:{port}", f"localhost:{port}"} & {*endpoints.replace(",", " ").split()}
+    if endpoints and (settings.get("cacert") or not is_local):
+        click.echo(
+            f"exchange: exctl's current context is the venue at {endpoints}; "
+            "to use no context in this terminal: export EXCTL_CONFIG=/dev/null",
+            err=True,
+        )
