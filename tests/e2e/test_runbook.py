@@ -14,7 +14,7 @@ from tests.manual.transcripts import Shown, agrees, shown
 from tests.tidy_source import ROOT
 
 PAGE = ROOT / "docs" / "tutorials/walkthrough.md"
-DATA = "./var/runbook"
+DATA = "var/data"
 """The page's name for the data directory of its exchange."""
 
 WALKS = {
