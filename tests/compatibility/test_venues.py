@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import gzip
 import json
+import shutil
+import tarfile
 import time
 from pathlib import Path
 
@@ -68,7 +70,14 @@ def test_the_release_reads_what_this_build_wrote_before_the_rules_are_upgraded(t
             assert "exit" not in v.exctl(words)
         running_versions(v)
         written = {words: v.exctl(words) for words in queries}
+        for parent in written["algo list --member alice"]["parents"]:
+            parent["filled_value"] = ""  # the release has no such field
         exchange(f"down --data {tmp_path}/data")
+        # The clearing store alone has a newer version, so the release gets its own one back.
+        store = "data/services/clearing"
+        shutil.rmtree(tmp_path / store)
+        with tarfile.open(RELEASE / "killed.tar.xz") as archive:
+            archive.extractall(tmp_path, [x for x in archive if store in x.name], filter="data")
         with visit(tmp_path, v.notes, "--single --port 0", released_python("0.2.0")) as old:
             assert running_versions(old) == {"0.2.0"}
             for words, answer in written.items():
