@@ -32,6 +32,9 @@ from exchange.config.node_config import SECRETS_KEY_FILE
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
+EARLIER = "earlier"
+"""DIR/earlier/NAME/ has the certificates that renewals replaced, which may still be valid."""
+
 DAYS = 825
 DNS_NAME = re.compile(
     r"(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*(?!\d+$)[a-z0-9][a-z0-9-]{0,62}"
@@ -164,6 +167,11 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
         role, _, name = one.subject.partition(":")
         addresses = [text for text in one.names if not text.startswith(f"{role}:")]
         made.append(issue(new, role, name, addresses=addresses, days=days))
+        folder = new / EARLIER / name
+        folder.mkdir(parents=True)
+        for serial, certificate in _held(one.path).items():
+            public = certificate.public_bytes(serialization.Encoding.PEM)
+            _create(folder / f"{serial:x}.pem", public, CERTIFICATE_MODE)
     write_list(new, *_authority(new), _revoked(old))
     if (old / SECRETS_KEY_FILE).exists() and not (new / SECRETS_KEY_FILE).exists():
         _create(new / SECRETS_KEY_FILE, (old / SECRETS_KEY_FILE).read_bytes(), KEY_MODE)
@@ -171,7 +179,7 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
 
 
 def revoke(directory: Path, name: str) -> Identity:
-    """Write the certificate of `name` into the list of what counts no more.
+    """Add the certificate of `name`, and those that it replaced, to the revocation list.
 
     Raises PkiError: there is no authority or no such certificate, or it is revoked already.
     """
@@ -182,11 +190,12 @@ def revoke(directory: Path, name: str) -> Identity:
     found = _identity(path, certificate, rows)
     if found.is_authority:
         raise PkiError(f"{path} is the authority: revoking it would invalidate every certificate")
-    if found.is_revoked:
+    serials = _held(path).keys() - {row.serial_number for row in rows}
+    if not serials:
         raise PkiError(f"{path} is revoked already")
     if authority.not_valid_after_utc <= dt.datetime.now(dt.UTC):
         raise PkiError(f"the authority in {directory} has expired, and so have its certificates")
-    rows.append(revoked_now(certificate.serial_number))
+    rows.extend(map(revoked_now, sorted(serials)))
     write_list(directory, authority, key, rows)
     return _identity(path, certificate, rows)
 
@@ -202,6 +211,12 @@ def show(directory: Path) -> list[Identity]:
         raise PkiError(f"{directory} has no certificates; `exctl pki init` makes them")
     rows = _revoked(directory)
     return [_identity(path, _read_certificate(path), rows) for path in paths]
+
+
+def _held(path: Path) -> dict[int, x509.Certificate]:
+    """A certificate and its holder's earlier ones, by serial number."""
+    paths = [path, *(path.parent / EARLIER / path.stem).glob("*.pem")]
+    return {one.serial_number: one for one in map(_read_certificate, paths)}
 
 
 def _host_name(host: str) -> x509.GeneralName:

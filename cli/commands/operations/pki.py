@@ -115,7 +115,7 @@ def renew(app: App, directory: Path, new: Path, days: int) -> None:
 @click.argument("name")
 @with_app
 def revoke(app: App, directory: Path, name: str) -> None:
-    """Revoke NAME.pem by adding it to DIRECTORY/crl.pem.
+    """Add NAME.pem, and the certificates that it renewed, to DIRECTORY/crl.pem.
 
     Copy the list to each node's `tls.client_crl_file`, and to `cluster.tls.crl` for a node's
     certificate. Nodes reload it within seconds and pass it to the services; all disconnect the

@@ -42,7 +42,7 @@ def shake_hands(server: ssl.SSLContext, client: ssl.SSLContext) -> Any:
                 link.recv(1)
                 seen.append(link.getpeercert())
         except ssl.SSLError as error:
-            seen.append(error)
+            seen.insert(0, error)  # the client may have noticed the closed socket first
 
     thread = threading.Thread(target=serve)
     thread.start()
@@ -123,6 +123,24 @@ def test_renewed_identities_and_old_ones_trust_each_other(tmp_path: Path) -> Non
         assert ("URI", "node:n2") in shake_hands(server, client)["subjectAltName"]
     with pytest.raises(PkiError, match="not empty"):
         renew(old, new)
+
+
+def test_revocation_covers_the_certificates_from_before_renewals(tmp_path: Path) -> None:
+    first, second, third = folders = [tmp_path / name for name in "abc"]
+    init(first, ["n1"], operators=["leaver", "stayer"])
+    renew(first, second)
+    renew(second, third)
+    revoke(third, "leaver")
+    server = context(ssl.PROTOCOL_TLS_SERVER, third, "n1", third / "ca.pem")
+    server.load_verify_locations(third / "crl.pem")
+    server.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF
+    for pki in folders:
+        stayer, leaver = (
+            shake_hands(server, context(ssl.PROTOCOL_TLS_CLIENT, pki, name, pki / "ca.pem"))
+            for name in ("stayer", "leaver")
+        )
+        assert ("URI", "operator:stayer") in stayer["subjectAltName"]
+        assert "certificate revoked" in str(leaver)
 
 
 def test_renewal_keeps_the_key_of_the_api_secrets(tmp_path: Path) -> None:
