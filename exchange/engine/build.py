@@ -35,7 +35,7 @@ def build_engine(name: str) -> Engine:
     if name not in BUILT_ENGINES:
         raise OperatorFault(
             f"the {name} engine is not built in this installation: install a C++20 compiler and "
-            f"run `make setup` again, or choose engine = {REFERENCE!r}"
+            f"rebuild Lockstep, or choose engine = {REFERENCE!r}"
         )
     if name == REFERENCE:
         return ReferenceEngine()

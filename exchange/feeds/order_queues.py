@@ -13,7 +13,7 @@ from exchange.model.batch import EventBatch, raws_of
 from exchange.model.enums import OrdStatus
 from exchange.model.layout import CodecError
 
-NEEDS_NATIVE = "needs the native extension: install a C++20 compiler and run `make setup`"
+NEEDS_NATIVE = "needs the native extension: install a C++20 compiler and rebuild Lockstep"
 
 CHANGE = Struct("<13q")
 _ORDER = Struct("<10q")

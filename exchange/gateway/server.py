@@ -220,8 +220,8 @@ class GatewayServer:
             Audience.ANYONE: {"ShardService": ShardServicer(core, shards)},
         }
         scales, stops = partial(scale_guard, core.directory), SubAccountStops(core)
-        limits, scope = SubAccountLimits(core), AccountScope(core.directory)
-        return servicers, (gate, stops, limits, approvals, scope, scales, shards)
+        inherited, scope = SubAccountLimits(core), AccountScope(core.directory)
+        return servicers, (gate, stops, inherited, approvals, scope, scales, shards)
 
     def absent_services(self) -> list[str]:
         """The expected services that no process runs. Not on an arbiter."""

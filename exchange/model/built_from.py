@@ -48,5 +48,5 @@ def why_absent(extension: str) -> str:
     if importlib.util.find_spec(extension) is not None:
         return ""
     abi = sysconfig.get_config_var("SOABI")
-    why = "`make setup` found no C++20 compiler or no Python headers"
+    why = "the build found no C++20 compiler or no Python headers"
     return f"no {extension} is built for {abi}: {why}"

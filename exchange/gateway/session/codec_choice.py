@@ -32,7 +32,7 @@ def build_codec(name: str) -> OrderCodec:
     if chosen not in BUILT_CODECS:
         raise OperatorFault(
             f"the {name} codec is not built in this installation: install a C++20 compiler and "
-            f"run `make setup` again, or choose codec = {PYTHON!r}"
+            f"rebuild Lockstep, or choose codec = {PYTHON!r}"
         )
     log.info("order codec: %s", chosen)
     if chosen == PYTHON:

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from exchange.files.extras import install_hint
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import MANIFEST, is_outside
@@ -64,7 +65,7 @@ def _bucket(url: str, endpoint: str) -> Iterator[tuple[Any, str, str]]:
         import boto3  # noqa: PLC0415 - optional
         from botocore import exceptions  # noqa: PLC0415 - optional
     except ImportError as error:
-        raise BackupError("S3 needs: pip install 'lockstep-exchange[s3]'") from error
+        raise BackupError(f"S3 needs: {install_hint('s3')}") from error
     try:
         yield boto3.Session().client("s3", endpoint_url=endpoint or None), bucket, prefix
     except (exceptions.BotoCoreError, exceptions.ClientError, boto3.exceptions.Boto3Error) as error:

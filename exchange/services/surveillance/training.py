@@ -6,6 +6,7 @@ import random
 from typing import Any
 
 from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
 from exchange.services.surveillance.detection.outliers import Model, Style
 
 MINUTES_MIN, MINUTES_MAX = 1000, 200_000
@@ -35,7 +36,7 @@ def mixture_of(minutes: list[list[float]]) -> Any:
     try:
         from sklearn.mixture import GaussianMixture
     except ModuleNotFoundError:
-        raise OperatorFault("training needs: pip install 'lockstep-exchange[train]'") from None
+        raise OperatorFault(f"training needs: {install_hint('train')}") from None
     if len(minutes) < MINUTES_MIN:
         raise OperatorFault(
             f"the period has {len(minutes):,} active minutes of owners, and training needs "
