@@ -18,7 +18,7 @@ from exchange.model import risk_event as risk
 from exchange.model.auction_event import ClosingPrice
 from exchange.model.batch import EventBatch, kinds_in
 from exchange.model.corporate_action import InstrumentSplit, OptionExercised
-from exchange.model.enums import AssetClass, ClosingPriceSource, InstrumentStatus
+from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.event_columns import columns, rows
 from exchange.model.event_scan import kinds_of
 from exchange.model.instrument import Instrument
@@ -34,7 +34,13 @@ from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.lots import note_fraction
 from exchange.services.clearing.accounts.moves import Moves
 from exchange.services.clearing.amounts import ONE
-from exchange.services.clearing.assets import bonds, corporate_actions, exercises, expiry
+from exchange.services.clearing.assets import (
+    bonds,
+    corporate_actions,
+    exercises,
+    fixing,
+    option_adjustments,
+)
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect, House, Leg
@@ -134,7 +140,7 @@ class _Command:
         self._books, self._fees, self._shard, self._events = books, fees, shard, events
         self._new_pair: Instrument | None = None
         self._request_id = self._split_unit = ""
-        self._is_booked = self._is_ours = False
+        self._is_booked = self._is_ours = self._is_revision = False
         self._causeless: Effect | None = None
         self._roundings: list[Leg] = []
         self._exercised: list[OptionExercised] = []
@@ -213,7 +219,9 @@ class _Command:
                 )
             case risk.TradeBusted() | risk.TradeCorrected():
                 trades.revise(books, event)
-                expiry.follow_revision(books, event)
+                option_adjustments.follow_revision(books, event)
+                fixing.follow_revision(books, event)
+                self._is_revision = True
                 corporate_actions.declare_owed(books)
                 bonds.declare_coupon(books, market.instruments[event.instrument_id])
             case risk.MarginCall() | LiquidationOrdered() | RunawayAlert():
@@ -235,7 +243,8 @@ class _Command:
                     books, market.instruments[key], Fraction(event.num, event.den)
                 )
                 if key in market.marks:
-                    market.marks.put(key, max(market.marks[key] * event.den // event.num, 1))
+                    price = max(market.marks[key] * event.den // event.num, 1)
+                    market.set_mark(key, price, books.head)
             case ev.InstrumentChanged(instrument=instrument) if self._split_unit:
                 market.instruments.put(instrument.instrument_id, instrument)
             case ev.InstrumentChanged(instrument=new):
@@ -254,9 +263,8 @@ class _Command:
             case ev.PhaseChanged():
                 market.phases.put(event.instrument_id, event.phase)
             case ClosingPrice() if event.price:
-                market.marks.put(event.instrument_id, event.price)
-                if event.source == ClosingPriceSource.CLOSING_AUCTION:
-                    expiry.follow_close(books, market.instruments[event.instrument_id], event.price)
+                market.set_mark(event.instrument_id, event.price, books.head)
+                fixing.follow_close(books, event, is_revised=self._is_revision)
             case WithdrawalHoldChanged(hold=hold):
                 balance, manual = (hold.account_id, hold.currency), hold.amount
                 if self._request_id.startswith(HOLD_PREFIX):
@@ -343,7 +351,7 @@ def _change_instrument(books: Books, new: Instrument) -> None:
             netting.settle(books, one)
     before_listing(books, new)
     books.market.keep_former(new, books.head)
-    books.market.put_instrument(new)
+    books.market.put_instrument(new, books.head)
     if old.symbol != new.symbol:
         renamed = {
             new.symbol if symbol == old.symbol else symbol: own
@@ -358,5 +366,6 @@ def _change_instrument(books: Books, new: Instrument) -> None:
         if new.expiry_ts_ns > books.now_ns - (books.head.ahead_ns if is_new else 0):
             books.expiries.put(key, new.expiry_ts_ns)
             books.fixings.drop(key)
+            books.fixing_sources.drop(key)
     if new.status == InstrumentStatus.RETIRED:
         corporate_actions.on_retired(books, new)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.model.units import DAY_NS
 from exchange.services.clearing.accounts import charges, valuation
-from exchange.services.clearing.assets import bonds, corporate_actions, expiry, options
+from exchange.services.clearing.assets import bonds, corporate_actions, expiry, fixing
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.risk import margin
@@ -37,8 +37,7 @@ def advance(books: Books, log_ns: int) -> None:
         books.now_ns = due_ns
         for key, at_ns in expiry.fixing_times(books).items():
             if at_ns <= due_ns:
-                option = books.market.instruments[key]
-                options.fix_price(books, option, options.spot_of(books, option))
+                fixing.fix(books, books.market.instruments[key])
         if due_ns == end_ns(books.head.date, books.rules.zone):
             _end_day(books)
             _begin_day(books)

@@ -156,7 +156,7 @@ def on_retired(books: Books, target: Instrument) -> None:
         books.post(action.kind.replace("_", "-"), _label(action), legs, at_cost=False)
     books.pay("cash in lieu", _label(action), currency, in_lieu)
     transform(books, target, acquirer, ratio)
-    market.marks.put(target.instrument_id, price)
+    market.set_mark(target.instrument_id, price, books.head)
     for option in options.written_on(books, target):
         if ratio:
             shown = Fraction(10**target.qty_decimals, ONE)
@@ -237,9 +237,8 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     books.command(
         "adjust_history", reason, instrument=key, factor=(after / mark).as_integer_ratio()
     )
-    books.command(
-        "reprice", reason, instrument=key, price=books.market.marks.put(key, after // tick * tick)
-    )
+    price = books.market.set_mark(key, after // tick * tick, books.head)
+    books.command("reprice", reason, instrument=key, price=price)
     if action.kind == "cash_dividend":
         return
     change = Exchange(worth * mark / dividend, cash=worth)

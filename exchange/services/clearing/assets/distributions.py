@@ -38,7 +38,8 @@ def distributing(books: Books, action: Action, label: str) -> Iterator[None]:
     share, new = market.instruments[action.instrument], market.instruments[action.acquirer]
     if action.kind == "rights":
         price = worth / Fraction(*action.ratio) / new.contract_multiplier * 10**new.price_decimals
-        mark = market.marks.put(action.acquirer, max(price // new.tick_size, 1) * new.tick_size)
+        mark = max(price // new.tick_size, 1) * new.tick_size
+        market.set_mark(action.acquirer, mark, books.head)
         books.command("reprice", f"rights of {label}", instrument=action.acquirer, price=mark)
     if not action.cost_percent:
         before = displayed(share, market.mark(share))

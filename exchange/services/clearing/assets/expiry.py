@@ -8,10 +8,9 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass
 from exchange.model.instrument import Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.model.units import NS_PER_S
 from exchange.services.clearing import fields
-from exchange.services.clearing.assets import bonds, option_adjustments, options
+from exchange.services.clearing.assets import bonds, options
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.settlement.fails import purchase
@@ -35,31 +34,6 @@ def fixing_times(books: Books) -> dict[int, int]:
         and key not in books.fixings
         and books.has_risk_model(instruments[key])
     }
-
-
-def follow_close(books: Books, underlying: Instrument, price: int) -> None:
-    """A closing auction that ends during the delay gives the price of the expired options."""
-    for option in _fixed_on(books, underlying):
-        options.fix_price(books, option, options.displayed(underlying, price))
-
-
-def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
-    """Correct what an erroneous trade did to options: an equalisation, or a fixed price."""
-    option_adjustments.follow_revision(books, event)
-    underlying = books.market.instruments[event.instrument_id]
-    wrong, right = event.price, underlying.reference_price
-    if isinstance(event, TradeCorrected):
-        wrong, right = event.former_price, event.price
-    for option in _fixed_on(books, underlying):
-        trade = books.history.trade(event.trade_id)
-        is_cause = options.fixed_price(books, option) == options.displayed(underlying, wrong)
-        if right and is_cause and trade and trade.ts_ns + books.head.ahead_ns < option.expiry_ts_ns:
-            options.fix_price(books, option, options.displayed(underlying, right))
-
-
-def _fixed_on(books: Books, underlying: Instrument) -> list[Instrument]:
-    expired = (books.market.instruments[key] for key in sorted(books.fixings))
-    return [one for one in expired if one.option.underlying_id == underlying.instrument_id]
 
 
 def fall_due(books: Books, instrument: Instrument) -> None:

@@ -87,6 +87,7 @@ def forget(books: Books, option: Instrument) -> None:
     """Drop what was kept for the expiry of an option that has ended."""
     books.abandoned.drop(*(pair for pair in books.abandoned if pair[0] == option.instrument_id))
     books.fixings.drop(option.instrument_id)
+    books.fixing_sources.drop(option.instrument_id)
     books.equalised.drop(*(pair for pair in books.equalised if pair[0] == option.instrument_id))
 
 
@@ -98,14 +99,8 @@ def is_right(books: Books, option: Instrument) -> bool:
     )
 
 
-def fix_price(books: Books, option: Instrument, spot: Fraction | None) -> None:
-    """Keep the price that decides an expired option, in a form that outlasts an adjustment."""
-    above = Fraction(0) if spot is None else spot - displayed(option, option.option.strike_price)
-    books.fixings.put(option.instrument_id, (above * option.contract_multiplier).as_integer_ratio())
-
-
 def fixed_price(books: Books, option: Instrument) -> Fraction:
-    """The price that `fix_price` has kept, in the option's present terms."""
+    """The price that was fixed at expiry, in the option's present terms."""
     above = Fraction(*books.fixings[option.instrument_id]) / option.contract_multiplier
     return displayed(option, option.option.strike_price) + above
 
@@ -113,14 +108,22 @@ def fixed_price(books: Books, option: Instrument) -> Fraction:
 def spot_of(books: Books, option: Instrument, *, at_expiry: bool = False) -> Fraction | None:
     """The displayed price of the underlying; None if it has none."""
     key = option.option.underlying_id
-    is_over = books.expiries.get(key, 0) <= books.now_ns
     own = at_expiry and books.final_prices.get(option.instrument_id)
-    final = own or (is_over and books.final_prices.get(key))
+    final = own or _final_price(books, key)
     if at_expiry and not final and option.instrument_id in books.fixings:
         return fixed_price(books, option)
-    supplied = books.market.supplied.get(key)
-    price = final or (supplied and supplied.mark.mark_price) or books.market.marks.get(key)
+    price = final or given_price(books, key) or books.market.marks.get(key)
     return displayed(books.market.instruments[key], price) if price else None
+
+
+def given_price(books: Books, key: int) -> int:
+    """An underlying's final or supplied price, which takes precedence over its trades; else 0."""
+    supplied = books.market.supplied.get(key)
+    return _final_price(books, key) or (supplied.mark.mark_price if supplied else 0)
+
+
+def _final_price(books: Books, key: int) -> int:
+    return books.final_prices.get(key, 0) if books.expiries.get(key, 0) <= books.now_ns else 0
 
 
 def _pays_cash(books: Books, option: Instrument) -> bool:

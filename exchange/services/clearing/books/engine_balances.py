@@ -79,7 +79,7 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
         if (instrument := listing(books, shard, listed) if books.shards else listed) is None:
             continue
         key = instrument.instrument_id
-        market.put_instrument(instrument)
+        market.put_instrument(instrument, books.head)
         market.phases.put(key, phase)
         if perpetual := engine.perpetual(listed.instrument_id):
             market.perpetuals.put(key, perpetual.mark)
@@ -87,7 +87,7 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
             note_margin(books, shard, MarginTermsChanged(risk.margin))
             note_margin(books, shard, risk.supplied)
         if last_price:
-            market.marks.put(key, last_price)
+            market.set_mark(key, last_price, books.head)
         if instrument.expiry_ts_ns and instrument.status != InstrumentStatus.RETIRED:
             books.expiries.put(key, instrument.expiry_ts_ns)
     for member in engine.members():

@@ -118,6 +118,27 @@ class History:
         """Trades by number."""
         yield from map(_trade, self._select(TRADES, selection, "buyer", "seller"))
 
+    def last_price(self, instrument: int, after: int, through: int, *, at: int = 0) -> int:
+        """That of the last standing trade between two numbers, or the last `at` a price; else 0."""
+        columns = TRADES.c
+        query = sa.select(columns.price).where(
+            columns.id.between(after + 1, through),
+            columns.instrument == instrument,
+            columns.status != "busted",
+            columns.price == at if at else sa.true(),
+        )
+        return self._execute(query.order_by(columns.id.desc()).limit(1)).scalar() or 0
+
+    def last_outdated_trade(self, instrument: int, day: str) -> int:
+        """The number of the last trade before a day, or before a later split of an instrument."""
+        queries = (
+            sa.select(TRADES.c.id).where(TRADES.c.date < day).order_by(TRADES.c.id.desc()).limit(1),
+            sa.select(sa.func.max(JOURNAL.c.after_trade)).where(
+                JOURNAL.c.kind == "split", JOURNAL.c.unit == f"#{instrument}"
+            ),
+        )
+        return max(self._execute(query).scalar() or 0 for query in queries)
+
     def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
         """Journal rows by id; with `movements`, only those that change a balance."""
         only = [JOURNAL.c.amount != "0"] if movements else []

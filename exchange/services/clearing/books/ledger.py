@@ -25,6 +25,7 @@ from exchange.services.clearing.books.records import (
     Cover,
     Effect,
     Exercise,
+    FixingSource,
     Head,
     House,
     Leg,
@@ -114,6 +115,7 @@ class Books:
         self.expiries = Stored(db, "expiry", int, int)
         self.final_prices = Stored(db, "final_price", int, int)
         self.fixings = Stored(db, "fixing", int, tuple[int, int])
+        self.fixing_sources = Stored(db, "fixing_source", int, FixingSource)
         self.equalised = Stored(db, "equalised", tuple[int, int], tuple[int, int])
         self.coupons_due = Stored(db, "coupon_due", int, tuple[str, dict[int, tuple[int, int]]])
         self.order_fills = Stored(db, "order_fills", tuple[str, int, int, int], OrderFills)

@@ -13,7 +13,7 @@ from exchange.model.instrument import Account, Instrument
 from exchange.model.margin import MarginTerms, MarkChanged
 from exchange.rpc.translate.named import unknown, unknown_instrument
 from exchange.services.clearing.amounts import text, value_at
-from exchange.services.clearing.books.records import Change, Entry, Head, TradeRow
+from exchange.services.clearing.books.records import Change, Entry, Head, StatedPrice, TradeRow
 from exchange.services.clearing.books.stored import Stored
 
 
@@ -36,6 +36,7 @@ class Market:
         self.aliases = Stored(db, "alias", tuple[int, int], int)
         self.traded_on = Stored(db, "traded_on", int, int)
         self.marks = Stored(db, "mark", int, int)
+        self.stated = Stored(db, "stated_price", int, StatedPrice)
         self.margin_terms = Stored(db, "margin_terms", int, MarginTerms)
         self.supplied = Stored(db, "supplied", int, MarkChanged)
         self.perpetuals = Stored(db, "perpetual", int, int)
@@ -60,13 +61,19 @@ class Market:
             self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
         self.accounts.put(account.account_id, account)
 
-    def put_instrument(self, instrument: Instrument) -> None:
+    def set_mark(self, key: int, price: int, head: Head) -> int:
+        """Set a mark without a trade. One that repeats the last trade still falls with its bust."""
+        if price != self.marks.get(key):
+            self.stated.put(key, StatedPrice(price, head.last_trade))
+        return self.marks.put(key, price)
+
+    def put_instrument(self, instrument: Instrument, head: Head) -> None:
         """Add or update an instrument. A new reference price becomes its mark."""
         key, price = instrument.instrument_id, instrument.reference_price
         if price and (
             key not in self.instruments or price != self.instruments[key].reference_price
         ):
-            self.marks.put(key, price)
+            self.set_mark(key, price, head)
         self._index(self.instruments.put(key, instrument))
 
     def keep_former(self, new: Instrument, head: Head) -> None:

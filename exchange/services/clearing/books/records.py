@@ -40,6 +40,34 @@ class Head(msgspec.Struct):
     ahead_ns: int = 0
 
 
+class StatedPrice(msgspec.Struct, frozen=True):
+    """A mark that no trade gave, such as a new reference price. Later trades replace it."""
+
+    price: int
+    after_trade: int
+
+
+class FixingSource(msgspec.Struct):
+    """Where an expired option's price came from, in the terms that held at its expiry.
+
+    Attributes:
+        price: the underlying's at expiry; 0 = none.
+        last_trade: the number of the books' last trade before expiry.
+        stated: what applies if no trade stands; None if the price does not depend on trades.
+        was_closed: the underlying was, so the price is its closing price.
+        auction: the price of a closing auction since, which takes precedence.
+    """
+
+    underlying: int
+    strike: int
+    multiplier: int
+    price: int
+    last_trade: int
+    stated: StatedPrice | None
+    was_closed: bool
+    auction: int = 0
+
+
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
     """A member's net position towards the clearing house. Positive values are received.
 

@@ -18,6 +18,7 @@ from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.books.history import ORDER_COLUMNS
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg, Obligation, TradeRow
+from exchange.services.clearing.books.standing_price import standing_price, stated_price
 from exchange.services.clearing.books.views import confirmations
 from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.settlement.netting import cancel_if_void, credit, novate
@@ -202,8 +203,7 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
         cancel_if_void(books, obligation)
     replace_trade(books, old, new)
     if books.market.mark(instrument) == old.price:  # do not keep valuing at an erroneous price
-        price = new.price if new.status == "corrected" else instrument.reference_price
-        books.market.marks.put(old.instrument, price or old.price)
+        _revise_mark(books, instrument, new)
     for action in books.actions.ordered():
         if action.instrument == old.instrument and old.number <= action.last_cum_trade:
             for account, qty in ((old.buyer, change), (old.seller, -change)):
@@ -212,6 +212,18 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
     _confirm(books, new)
     for other in charges.recharge(books, old, orders) if new.status == "busted" else ():
         _confirm(books, other)
+
+
+def _revise_mark(books: Books, instrument: Instrument, trade: TradeRow) -> None:
+    key, marks = trade.instrument, books.market.marks
+    if not books.has_risk_model(instrument):  # a replay must repeat what release 0.2.0 did
+        marks.put(key, (trade.status == "busted" and instrument.reference_price) or trade.price)
+        return
+    stated = stated_price(books, key, trade.date)
+    if price := standing_price(books, key, stated, books.head.last_trade):
+        marks.put(key, price)
+    else:
+        marks.drop(key)
 
 
 def _revise_opening_balance(

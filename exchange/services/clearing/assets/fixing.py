@@ -1,0 +1,75 @@
+"""The price that decides an expired option, until the option is settled."""
+
+from __future__ import annotations
+
+from functools import cache, partial
+
+from exchange.model.auction_event import ClosingPrice
+from exchange.model.enums import ClosingPriceSource, Phase
+from exchange.model.instrument import Instrument
+from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.services.clearing.assets.options import displayed, given_price
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import FixingSource, StatedPrice
+from exchange.services.clearing.books.standing_price import standing_price, stated_price
+
+
+def fix(books: Books, option: Instrument) -> None:
+    """Take the underlying's present price."""
+    market, key = books.market, option.option.underlying_id
+    given = given_price(books, key)
+    source = FixingSource(
+        underlying=key,
+        strike=option.option.strike_price,
+        multiplier=option.contract_multiplier,
+        price=given or market.marks.get(key, 0),
+        last_trade=books.head.last_trade,
+        stated=None if given else stated_price(books, key, books.head.date),
+        was_closed=market.phases.get(key) in {Phase.POST_CLOSE, Phase.CLOSED},
+    )
+    _store(books, option.instrument_id, source)
+
+
+def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None:
+    """Follow a closing auction during the delay, or a close that a bust or correction changed."""
+    is_auction = event.source == ClosingPriceSource.CLOSING_AUCTION
+    last_price = cache(partial(books.history.last_price, event.instrument_id))
+    for key, source in sorted(books.fixing_sources.items()):
+        option = books.market.instruments[key]
+        if is_auction and option.option.underlying_id == event.instrument_id:
+            books.fixing_sources.put(key, source).auction = event.price
+            spot = displayed(books.market.instruments[event.instrument_id], event.price)
+            above = spot - displayed(option, option.option.strike_price)
+            books.fixings.put(key, (above * option.contract_multiplier).as_integer_ratio())
+        elif is_revised and source.underlying == event.instrument_id:
+            source.auction = 0
+            is_at_close = source.was_closed and source.stated
+            if is_at_close and not last_price(source.last_trade, books.head.last_trade):
+                source.price = event.price
+                source.stated = StatedPrice(event.price, source.last_trade)
+            _store(books, key, source)
+
+
+def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
+    """Take anew the prices that an erroneous trade may have given."""
+    wrong = event.former_price if isinstance(event, TradeCorrected) else event.price
+    standing = cache(partial(standing_price, books, event.instrument_id))
+    repeated = cache(partial(books.history.last_price, event.instrument_id, at=wrong))
+    for key, source in sorted(books.fixing_sources.items()):
+        if source.underlying != event.instrument_id:
+            continue
+        if source.stated and source.price == wrong:
+            source.price = standing(source.stated, source.last_trade)
+        if source.auction == wrong and not repeated(source.last_trade, books.head.last_trade):
+            source.auction = 0  # the engine revises no close of a day that has ended
+        _store(books, key, source)
+
+
+def _store(books: Books, key: int, source: FixingSource) -> None:
+    """A contract's value above its strike outlasts an adjustment, unlike the price."""
+    books.fixing_sources.put(key, source)
+    if not source.auction:
+        instruments = books.market.instruments
+        strike = displayed(instruments[key], source.strike)
+        spot = displayed(instruments[source.underlying], source.price) if source.price else strike
+        books.fixings.put(key, ((spot - strike) * source.multiplier).as_integer_ratio())
