@@ -35,3 +35,8 @@ class AssetTerms(msgspec.Struct, frozen=True):
     address_delay_hours: int
     deposits_paused: bool
     withdrawals_paused: bool
+
+    def only_pauses(self, old: AssetTerms | None) -> bool:
+        """Whether they differ from earlier terms in nothing but further pauses."""
+        paused = {x: True for x in ("deposits_paused", "withdrawals_paused") if getattr(self, x)}
+        return old is not None and msgspec.structs.replace(old, **paused) == self

@@ -13,7 +13,7 @@ import msgspec
 from exchange.api.v1 import shard_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import Account, Member
 from exchange.config.address import parse_address
-from exchange.errors import ClientFault, OperatorFault, invalid
+from exchange.errors import ClientFault, OperatorFault, Overloaded, invalid
 from exchange.feeds.records import UnreadableRecord, decode_record
 from exchange.feeds.shard_map import ACCOUNT, MEMBER, RISK, Change
 from exchange.gateway.policies.shard_guard import ShardGuard
@@ -172,8 +172,8 @@ class ShardServicer:
             _check_count(getattr(state, name), name)
         async with self._guard.listing:
             await self._submit(self._creations(state, call))
-            await self._submit(self._updates(state, call))
-            await self._submit(self._record_changes(state, call))
+            await self._copy(self._updates(state, call))
+            await self._copy(self._record_changes(state, call))
         for row in state.records:
             if row.namespace == model.CONTROLS:
                 await self._guard.replay(check.text(row.key, "key"), row.value, call)
@@ -297,6 +297,17 @@ class ShardServicer:
             PutRecord(ANY_VERSION, space, key, msgspec.json.encode(value), *_by(call))
             for space, key, value in rows
         )
+
+    async def _copy(self, changes: Iterable[Command]) -> None:
+        """Below the disk reserve, apply those that pass it before raising for the rest."""
+        commands = list(changes)
+        try:
+            await self._submit(commands)
+        except Overloaded as refusal:
+            for command in commands if refusal.reason == "DISK_NEARLY_FULL" else ():
+                with suppress(Overloaded):
+                    await self._submit([command])
+            raise
 
     async def _submit(self, commands: Iterable[Command]) -> None:
         if records := [encode_command(command) for command in commands]:

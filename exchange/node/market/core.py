@@ -326,7 +326,7 @@ class MarketCore:
         self.leadership.refuse_commands()
         self.rules.admit(body)
         self.memory.admit(owner, body, count)
-        if self.alarms.text_of(DISK) and not passes_disk_reserve(body, count):
+        if self.alarms.text_of(DISK) and not passes_disk_reserve(body, self.directory.records):
             raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
         if (why := self.alarms.text_of(FAIRNESS)) and owner and not _lowers_risk(body):
             raise Overloaded("FAIRNESS_UNREADABLE", why, retry_after_ms=5000)

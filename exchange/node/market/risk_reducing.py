@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.model.codec import command_kinds, decode_command, decode_command_record
-from exchange.model.command import LOWERS_RISK, CommandKind, UpdateAccount, UpdateMember
+from exchange.feeds.records import Records, UnreadableRecord, decode_record
+from exchange.model.codec import decode_command, decode_command_record, split_commands
+from exchange.model.command import LOWERS_RISK, Command, CommandKind, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
+from exchange.model.identity import SESSION_SCOPES
+from exchange.model.payments import ASSETS, AssetTerms
 from exchange.model.record_store import DeleteRecord, PutRecord
+from exchange.model.shards import COMPARED, CONTROLS, COPIED
 from exchange.rpc.access.identities import (
     CONSUMERS,
     INVITATIONS,
@@ -17,9 +20,12 @@ from exchange.rpc.access.identities import (
     Credential,
     User,
 )
+from exchange.rpc.access.kyc_status import BLOCKING, GATES, Gate
+from exchange.rpc.access.permissions import STAFF_ROLES
 from exchange.rpc.access.sub_accounts import INHERITED
 
-_ALWAYS = LOWERS_RISK | {CommandKind.RESTRICT}
+_ALWAYS = LOWERS_RISK | {CommandKind.RESTRICT, CommandKind.SESSION_OPENED}
+"""A gateway, or a member who reconnects, needs a session to cancel in."""
 _BY_CONTENT = {
     CommandKind.UPDATE_MEMBER,
     CommandKind.UPDATE_ACCOUNT,
@@ -29,29 +35,56 @@ _BY_CONTENT = {
 _ACCESS = {KEYS, SESSIONS, USERS, INVITATIONS, "web.listen_key"}
 _UPKEEP = {CONSUMERS, LEASES}
 """Retention frees no space until consumers report progress, and they need their leases for that."""
+_LOGONS = {SESSION_SCOPES, "ouch.session"}
+_COUNTDOWNS, _PARENTS = "web.countdown", "algos.parents"
+_NOTES = {INHERITED, CONTROLS, COPIED, COMPARED, _COUNTDOWNS, "algos.breaches"}
+"""Written in the course of a stop or cancel, or by the mirror, which spreads them."""
 
 
-def passes_disk_reserve(body: bytes, count: int) -> bool:
-    """Whether `count` command records only remove orders or rights, or help to free the disk."""
-    kinds = command_kinds(body)
-    if kinds <= _ALWAYS:
-        return True
-    if count != 1 or not kinds <= _BY_CONTENT:
-        return False
-    match decode_command(decode_command_record(body)):
+def passes_disk_reserve(body: bytes, records: Records) -> bool:
+    """Whether all of some command records serve to remove orders or rights, or to free the disk."""
+    return all(
+        kind in _ALWAYS
+        or (kind in _BY_CONTENT and _passes(decode_command(decode_command_record(one)), records))
+        for kind, one in split_commands(body)
+    )
+
+
+def _passes(command: Command, records: Records) -> bool:
+    match command:
         case UpdateMember(standing=standing) | UpdateAccount(standing=standing):
             return standing == Standing.DISABLED
         case DeleteRecord(namespace=namespace):
-            return namespace in _ACCESS | _UPKEEP
-        case PutRecord() as put:
-            return put.namespace in {*_UPKEEP, INHERITED} or _ends_access(put)
+            return namespace in {*_ACCESS, *_UPKEEP, _COUNTDOWNS}
+        case PutRecord(namespace=namespace):
+            try:
+                return (
+                    namespace in _UPKEEP | _LOGONS | _NOTES
+                    or _restricts(command, records)
+                    or _serves_a_stop(command, records)
+                )
+            except UnreadableRecord:
+                return False
     return False
 
 
-def _ends_access(put: PutRecord) -> bool:
-    try:
-        if put.namespace in {KEYS, SESSIONS}:
-            return decode_record(put.namespace, put.key, put.value, Credential).revoked
-        return put.namespace == USERS and decode_record(USERS, put.key, put.value, User).disabled
-    except UnreadableRecord:
-        return False
+def _restricts(put: PutRecord, records: Records) -> bool:
+    record = put.namespace, put.key, put.value
+    if put.namespace in {KEYS, SESSIONS}:
+        return decode_record(*record, Credential).revoked
+    if put.namespace == GATES:
+        return decode_record(*record, Gate).status in BLOCKING
+    if put.namespace == ASSETS:
+        old = records.decoded(ASSETS, put.key, AssetTerms)
+        return decode_record(*record, AssetTerms).only_pauses(old)
+    return put.namespace == USERS and decode_record(*record, User).disabled
+
+
+def _serves_a_stop(put: PutRecord, records: Records) -> bool:
+    if put.namespace == SESSIONS:  # staff must be able to sign in
+        name = decode_record(SESSIONS, put.key, put.value, Credential).user
+        user = records.decoded(USERS, name, User)
+        return user is not None and user.role in STAFF_ROLES
+    if put.namespace == _PARENTS:  # a cancel waits behind any earlier change of its parent
+        return bool(records.version(_PARENTS, put.key))
+    return (put.namespace, put.key) == ("funding.mark", "forks")  # completes the pause at a fork

@@ -31,6 +31,7 @@ from exchange.services.funding.payment import (
     FAILED,
     PENDING,
     REVIEW,
+    UNDONE,
     UNKNOWN,
     Payment,
     from_row,
@@ -145,7 +146,12 @@ class Books:
             changes["is_unnoticed"] = True
         changed = replace(payment, updated_ns=time.time_ns(), **changes)
         await self.store.write(partial(save, payment=changed))
-        return await self.get(payment.id)
+        try:
+            return await self.get(payment.id)
+        except ClientError as error:
+            if error.reason != "DISK_NEARLY_FULL" or changed.state not in UNDONE:
+                raise
+            return changed  # it is stopped, and `keep_booking` refunds it when there is space
 
     async def keep_booking(self) -> None:
         """Finish interrupted bookings, and report what needs a person, until cancelled."""

@@ -129,9 +129,7 @@ class Servicer(CustomerDesk):
         if not isinstance(request, pb.SetFundingAssetRequest):
             return False
         new = checked_terms(request.terms, self._custodians)
-        old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
-        paused = {x: True for x in ("deposits_paused", "withdrawals_paused") if getattr(new, x)}
-        return old is not None and msgspec.structs.replace(old, **paused) == new
+        return new.only_pauses(self._ctx.records.decoded(ASSETS, new.asset, Terms))
 
     async def summarize(self, request: Any) -> str:
         """What a second approver reads of a request. An invalid one is refused at once."""

@@ -37,6 +37,7 @@ CALL_S = 3.0
 
 REQUEST_BYTES_MAX = 500_000
 REASON = "copied from the home shard"
+DISK_NEARLY_FULL = "DISK_NEARLY_FULL"
 TAKING_BACK = "shard.taking-back"
 """On the home shard, while it gets lost accounts back from a shard: how many it had kept."""
 
@@ -79,6 +80,25 @@ def _view(client: AsyncClient, name: str) -> AsyncClient:
     return view
 
 
+class _Refusals:
+    """Lets work go on past what a full disk refuses, since a revocation or halt may follow."""
+
+    def __init__(self) -> None:
+        self.first: ClientError | None = None
+
+    async def defer(self, call: Awaitable[object]) -> None:
+        try:
+            await call
+        except ClientError as error:
+            if error.reason != DISK_NEARLY_FULL:
+                raise
+            self.first = self.first or error
+
+    def raise_first(self) -> None:
+        if self.first:
+            raise self.first
+
+
 class Copier:
     """Copies from the home shard to one other."""
 
@@ -86,6 +106,7 @@ class Copier:
         self._client, self._name, self._alarm = client, name, alarm
         self._reported: Progress | None = None
         self._epochs = 0, 0
+        self._lacks_space = False
 
     @property
     def _home(self) -> AsyncClient:
@@ -101,6 +122,7 @@ class Copier:
             try:
                 await self._follow(await self._copy_all())
             except ClientError as error:
+                self._lacks_space = error.reason == DISK_NEARLY_FULL
                 self._alarm(self._name, f"shard {self._name} is not updated: {error.message}")
                 with suppress(ClientError):  # the home shard is down, and the alarm says so
                     await self._report(Progress(0, error.message[:300]))
@@ -126,22 +148,44 @@ class Copier:
 
     async def _copy_all(self) -> int:
         """Compare everything; returns the sequence number from which to follow."""
-        home, shard = self._home, self._shard
+        home, shard, refusals = self._home, self._shard, _Refusals()
         epoch = await self._send()  # it may be down, or another cluster
-        if self._reported and self._reported.problem:
+        if self._reported and self._reported.problem and not self._lacks_space:
             await self._report(Progress())
         status = await home.shard_status()
-        seq, self._epochs, self._reported = status.shared_seq, (status.header.epoch, epoch), None
+        seq, self._epochs = status.shared_seq, (status.header.epoch, epoch)
+        if not self._lacks_space:  # a report in every round would use up the reserve
+            self._reported = None
         for namespace in SHARED_NAMESPACES:  # revocations first
             there = {row.key: row for row in await shard.list_records(namespace)}
             rows = await home.list_records(namespace)
             stale = [row for row in rows if there.pop(row.key, Record()).value != row.value]
-            await self._send_records("records", stale)
-            await self._send_records("deleted", there.values())
-        await self._take_back_accounts()
-        await _copy_accounts(await home.list_accounts(), home, shard, self._name)
-        await self._copy_risk_settings()
+            await refusals.defer(self._send_records("records", stale))
+            await refusals.defer(self._send_records("deleted", there.values()))
+        await refusals.defer(self._copy_accounts_and_limits())
+        if refusals.first:
+            await self._copy_stops(refusals)
+        refusals.raise_first()
+        self._lacks_space = False
         return seq
+
+    async def _copy_accounts_and_limits(self) -> None:
+        await self._take_back_accounts()
+        await _copy_accounts(await self._home.list_accounts(), self._home, self._shard, self._name)
+        await self._copy_risk_settings()
+
+    async def _copy_stops(self, refusals: _Refusals) -> None:
+        """Copy the standings and restrictions of the accounts that the shard already has."""
+        home, shard = self._home, self._shard
+        known = (await home.list_accounts())[: len(await shard.list_accounts())]
+        for start in range(0, len(known), ROWS_MAX):
+            part = known[start : start + ROWS_MAX]
+            await refusals.defer(_copy_accounts(part, home, shard, self._name))
+        names = {("", "")} | {(row.member, name) for row in known for name in ("", row.name)}
+        there = (await shard.risk_settings()).restrictions
+        for row in (await home.risk_settings()).restrictions:
+            if not row.symbol and (row.member, row.account) in names and row not in there:
+                await shard.add_restriction(row, REASON)
 
     async def _take_back_accounts(self) -> None:
         """Give home the members and accounts that it lost, with their ids and limits."""
@@ -166,15 +210,16 @@ class Copier:
         return await _send(self._shard, self._name, **rows)
 
     async def _send_records(self, field: str, records: Iterable[Record]) -> None:
-        part, size = list[Record](), 0
+        part, size, refusals = list[Record](), 0, _Refusals()
         for record in records:
             part.append(record)
             size += record.ByteSize()
             if len(part) == ROWS_MAX or size > REQUEST_BYTES_MAX:
-                await self._send(**{field: part})
+                await refusals.defer(self._send(**{field: part}))
                 part, size = [], 0
         if part:
-            await self._send(**{field: part})
+            await refusals.defer(self._send(**{field: part}))
+        refusals.raise_first()
 
     async def _copy_risk_settings(self) -> None:
         shard = self._shard
@@ -305,8 +350,10 @@ class Controls:
             there[record.key] = control.request_id
             if record.key not in self._newest or self._newest[record.key][0].ts_ns < control.ts_ns:
                 self._newest[record.key] = control, record
+        refusals = _Refusals()
         for control, record in sorted(self._newest.values(), key=lambda row: row[0].ts_ns):
             if there.get(record.key) != control.request_id:
                 state = pb.SharedState(records=[record])
                 request = pb.CopySharedStateRequest(shard=name, state=state)
-                await shard.api(ShardServiceStub).CopySharedState(request)
+                await refusals.defer(shard.api(ShardServiceStub).CopySharedState(request))
+        refusals.raise_first()

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from exchange.client import PermissionDeniedError, RefusedError
+from exchange.client import OverloadedError, PermissionDeniedError, RefusedError
 from exchange.services.algos.config import Config
 from exchange.services.algos.venues.connector import VENUE_ERRORS
 from exchange.services.runtime import Context
@@ -17,6 +17,8 @@ POLL_S = 0.25
 
 def refusal_of(error: Exception) -> str:
     """The reason, if the error shows that the call had no effect."""
+    if isinstance(error, OverloadedError) and error.reason == "DISK_NEARLY_FULL":
+        return error.reason
     return error.reason if isinstance(error, RefusedError | PermissionDeniedError) else ""
 
 

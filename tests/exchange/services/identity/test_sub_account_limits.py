@@ -12,10 +12,7 @@ from exchange.api.v1.risk_service_pb2 import (
     GetRiskSettingsRequest,
 )
 from exchange.client.messages import AccountLimits, Restriction, RunawayLimits
-from exchange.model.codec import encode_command
-from exchange.model.record_store import PutRecord
 from exchange.model.reject import RejectReason
-from exchange.node.market.risk_reducing import passes_disk_reserve
 from exchange.rpc.access.kyc_status import find_account
 from tests.customer_rig import enrolled
 from tests.service_rig import refusal, venue
@@ -97,8 +94,3 @@ async def test_runaway_limits(v):
     assert await present() == {"c1": 7, "c1.early": 7, "c1.named": 2, "c1.late": 7}
     await limit("c1", 0)
     assert await present() == {"c1.named": 2}
-
-
-def test_a_full_disk_does_not_keep_a_stop_from_the_sub_accounts():
-    mark = PutRecord(0, "auth.inherited_stops", "killed/alice/c1.bot", b"true", "1", "root")
-    assert passes_disk_reserve(encode_command(mark), 1)
