@@ -220,7 +220,7 @@ class ShardGuard:
         records = self._directory.records
         times = [records.decoded(SELF, HALTED_KEY, int) or 0]
         for asset_class in (0,) if resume.asset_class else AssetClass:
-            last = self._last(f"halt/{asset_class:d}")
+            last = self._last(f"{HALTS}{asset_class:d}")
             if last and last.rpc == "HaltTrading":
                 times.append(last.ts_ns)
         return max(times)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from exchange.api.v1.customer_service_pb2 import OpenAccountRequest
@@ -9,6 +11,7 @@ from exchange.api.v1.identity_service_pb2 import SignInRequest
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.risk_service_pb2 import Restriction
 from exchange.client import kill_target
+from exchange.config.node_config import OuchConfig
 from exchange.model.enums import KillScope, Phase, Standing
 from exchange.node.market import host
 from exchange.rpc.access.identities import KEYS, Credential
@@ -18,6 +21,7 @@ from tests.binance_rig import ETH, futures_venue
 from tests.customer_rig import PASSWORD, enrolled
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.funding.rig import call, funded
+from tests.ouch_rig import Ouch, ouch_endpoint
 from tests.service_rig import eventually, refusal, venue
 from tests.shard_rig import sharded
 
@@ -205,3 +209,10 @@ async def test_parent_orders_can_be_paused_and_canceled(tmp_path, fill):
         await alice.call("CancelParent", parent_id=key)
         await alice.until(key, state="canceled")
         assert not await alice.client.list_orders(live_only=True)
+
+
+async def test_a_first_ouch_login_is_accepted(tmp_path, fill):
+    async with venue(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as v:
+        await fill(v)
+        with closing(await Ouch.connect(await ouch_endpoint(v.admin), "bob")) as bob:
+            assert not bob.rejected
