@@ -148,10 +148,12 @@ class Books:
         await self.store.write(partial(save, payment=changed))
         try:
             return await self.get(payment.id)
-        except ClientError as error:
-            if error.reason != "DISK_NEARLY_FULL" or changed.state not in UNDONE:
+        except ClientError:
+            if changed.state not in {PENDING, *UNDONE}:
                 raise
-            return changed  # it is stopped, and `keep_booking` refunds it when there is space
+            # It is stored, and `keep_booking` books it or raises an alarm. After an error, the
+            # customer would ask for a second withdrawal.
+            return changed
 
     async def keep_booking(self) -> None:
         """Finish interrupted bookings, and report what needs a person, until cancelled."""

@@ -181,6 +181,17 @@ async def test_withdrawals_can_be_paused_and_rejected(tmp_path, fill):
 
 
 @pytest.mark.slow
+async def test_a_withdrawal_that_will_be_booked_later_is_not_reported_as_refused(tmp_path, fill):
+    async with funded(tmp_path) as desk:
+        await desk.wire("100")
+        await fill(desk.v)
+        assert await desk.withdraw("10", asset="USD")
+        assert await desk.cash("USD") == "100"
+        await fill(desk.v, 1 << 40)
+        assert await desk.booked("USD") == "90"
+
+
+@pytest.mark.slow
 async def test_a_countdown_still_cancels(tmp_path, fill):
     async with futures_venue(tmp_path) as v:
         await v.dealer.limit("SELL", 2, 3000)
