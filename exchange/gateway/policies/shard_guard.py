@@ -24,7 +24,7 @@ from exchange.feeds.records import UnreadableRecord, decode_record
 from exchange.feeds.shard_map import ShardMap
 from exchange.model import histories
 from exchange.model.codec import encode_command
-from exchange.model.enums import AssetClass, InstrumentStatus, KillScope
+from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.record_store import ANY_VERSION, PutRecord
 from exchange.model.reject import RejectReason
 from exchange.model.shards import (
@@ -208,22 +208,18 @@ class ShardGuard:
             if last and (last.request_id == control.request_id or last.ts_ns >= control.ts_ns):
                 return
             try:
-                if rpc.name != "ResumeTrading" or control.ts_ns > self._halted_ns(request):
+                if rpc.name != "ResumeTrading" or control.ts_ns > self._halted_ns():
                     await handler(request, call._replace(principal=Principal("", control.operator)))
             except ClientFault as refusal:
                 if refusal.reason not in {*ALREADY_SO, "HALTED_UNTIL_NEXT_DAY"}:
                     raise
             await self._remember(scope, control)
 
-    def _halted_ns(self, resume: Any) -> int:
-        """The time of the last halt that a resume would end. It may have waited for disk space."""
-        records = self._directory.records
-        times = [records.decoded(SELF, HALTED_KEY, int) or 0]
-        for asset_class in (0,) if resume.asset_class else AssetClass:
-            last = self._last(f"{HALTS}{asset_class:d}")
-            if last and last.rpc == "HaltTrading":
-                times.append(last.ts_ns)
-        return max(times)
+    def _halted_ns(self) -> int:
+        """When the market was last halted. Any resume would end that, also one that had to wait."""
+        started_ns = self._directory.records.decoded(SELF, HALTED_KEY, int) or 0
+        last = self._last(f"{HALTS}0")
+        return max(started_ns, last.ts_ns if last and last.rpc == "HaltTrading" else 0)
 
     def _last(self, scope: str) -> Control | None:
         """None also for an unreadable one, which an operator's command must supersede."""

@@ -164,6 +164,20 @@ async def test_a_resume_that_waited_for_space_does_not_end_a_later_halt(tmp_path
         assert (await other.admin.get_instrument("XYZ")).phase == Phase.HALTED
 
 
+@pytest.mark.slow
+async def test_a_market_resume_that_waited_is_replayed_despite_a_narrower_halt(tmp_path, fill):
+    async with sharded(tmp_path) as v:
+        home, other = v.operator(routed=False), v.shards["s2"]
+        await v.admin.halt("first")
+        await fill(other)
+        await home.resume("over", direct=True)
+        await eventually(lambda: v.alarms.get("controls s2"))
+        await v.admin.halt("second", asset_class="crypto")
+        await fill(other, 1 << 40)
+        await eventually(lambda: not v.alarms["controls s2"])
+        assert (await other.admin.get_instrument("XYZ")).phase == Phase.CONTINUOUS
+
+
 async def test_withdrawals_can_be_paused_and_rejected(tmp_path, fill):
     async with funded(tmp_path) as desk:
         await desk.wire("100")
