@@ -34,6 +34,7 @@ class MarketFolds:
         self.orders: dict[int, e.OrderState] = {}
         self._former: set[int] = set()
         self._day_changed = False
+        self._day_start_ns = 0
         self.positions: Counter[tuple[int, int]] = Counter()
         self.phases: dict[int, int] = {}
 
@@ -82,14 +83,15 @@ class MarketFolds:
         prices = sorted(levels, reverse=side == Side.BUY)
         return [(price, *levels[price]) for price in prices]
 
-    def assert_shown(self, views: Iterable[OrderView]) -> None:
+    def assert_shown(self, views: Iterable[OrderView], now_ns: int = 0) -> None:
         """The last event about an order is the order; only those of former days may be missing.
 
-        Call it after each entry. One that ends in the entry that changes the day counts as former.
+        Call it after each entry. One that ends at the instant when the day changes counts as
+        former, so give `now_ns` if entries can share a timestamp.
         """
-        if self._day_changed:
+        if self._day_changed or 0 < now_ns == self._day_start_ns:
             self._former.update(k for k, o in self.orders.items() if not o.leaves_qty)
-            self._day_changed = False
+            self._day_changed, self._day_start_ns = False, now_ns
         shown = {view.order.order_id: view.order for view in views}
         assert shown.items() <= self.orders.items()
         assert self.orders.keys() - shown.keys() <= self._former

@@ -183,7 +183,7 @@ class WholeJudge:
             if view.phase == Phase.CONTINUOUS and bids and asks:
                 assert bids[0][0] < asks[0][0]
         orders = engine.orders(0, 0, 0, 100_000, live=False)
-        self.folds.assert_shown(orders)
+        self.folds.assert_shown(orders, self.desk.ts_ns)
 
     def _nobody_is_overdrawn(self, records: list[EventRecord]) -> None:
         """R8.11: what a cash account has covers what it reserves, unless operators meddled."""

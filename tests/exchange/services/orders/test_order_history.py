@@ -15,6 +15,7 @@ from exchange.api.v1.order_service_pb2 import SubmitOrderRequest
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
 from exchange.client import NotFoundError, cancel_order, new_order
 from exchange.client.messages import FeeSchedule, Instrument
+from exchange.config.node_config import LimitsConfig
 from exchange.model.identity import session_scope
 from exchange.model.order_record import ORDER_STATE
 from exchange.model.order_state import OrderState
@@ -117,7 +118,7 @@ async def test_an_order_keeps_its_ids_fills_and_reason_until_retention(tmp_path)
 async def test_a_fill_is_found_after_any_number_of_quotes(tmp_path, monkeypatch, quotes, scanned):
     """The only bound on a search is that of one page, and the quotes exceed it three times."""
     monkeypatch.setattr(paging, "SCAN_MAX", scanned)
-    async with web_venue(tmp_path, secure=True) as v:
+    async with web_venue(tmp_path, secure=True, node={"limits": LimitsConfig(member_rate=0)}) as v:
         await v.admin.create_account("alice", "maker")
         alice, order_id = await v.http("alice"), (await trade(v, 3)).reports[0].order_id
         await quote(v.client("alice"), quotes // 2, "maker")
