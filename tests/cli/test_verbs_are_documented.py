@@ -67,7 +67,7 @@ def test_every_verb_has_an_example_in_its_help():
 
 def test_the_commands_of_the_front_page_are_commands() -> None:
     page = (ROOT / "README.md").read_text("utf-8")
-    commands = re.findall(r"^\.venv/bin/(exctl .+)$", page, re.MULTILINE)
+    commands = re.findall(r"^(exctl .+)$", page, re.MULTILINE)
     inline = re.findall(r"`(exctl [a-z-]+[^`]*)`", page)
 
     assert len(commands) > 3
