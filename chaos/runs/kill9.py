@@ -34,6 +34,7 @@ from chaos.clients.follower import Follower
 from chaos.clients.load import SYMBOLS, Trader, open_market
 from chaos.rig.process import SERVE, NodeDied, NodeProcess
 from exchange.client import AsyncClient, ClientError
+from exchange.rpc.access.identities import CONSUMERS
 
 MOMENTS = ("serving", "serving", "serving", "snapshot", "starting")
 FULL_REPLAY_ROUNDS = 20
@@ -193,6 +194,7 @@ class Kill9:
         await asyncio.to_thread(self._node.wait_serving)
 
     async def _round(self, number: int) -> None:
+        await self._while_it_runs(self._hold_events())
         if not self._moments:
             self._moments = self._chance.sample(MOMENTS, len(MOMENTS))
         moment = self._moments.pop()
@@ -221,6 +223,14 @@ class Kill9:
             f"{self._checker.log_index} entries, {self._checker.commands} commands, "
             f"{len(self._checker.violations)} violations"
         )
+
+    # Each start prunes, and a subscriber's reconnect delay can outlast several rounds. Retention
+    # waits only for registered consumers.
+    async def _hold_events(self) -> None:
+        for one in self._followers:
+            await one.reached(1, EXECUTIONS_S)  # before that, nothing at all could be pruned
+        seq = min(one.facts[-1].exec_id - 1 if one.facts else 0 for one in self._followers)
+        await self._operator.put_record(CONSUMERS, "subscribers", b"%d" % seq)
 
     # A node that stops itself would be waited for by every client, each for a minute.
     async def _while_it_runs(self, work: Coroutine[Any, Any, None]) -> None:
