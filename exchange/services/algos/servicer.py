@@ -17,6 +17,7 @@ from exchange.model.decimals import decimal_text
 from exchange.model.enums import InstrumentStatus
 from exchange.model.instrument import Instrument
 from exchange.model.price_scale import shown_price
+from exchange.model.retirement import DEFAULT_WINDOW
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.principal import member_id_of, readable_member_id
 from exchange.rpc.call import Call
@@ -36,7 +37,7 @@ ACCOUNT_LIVE_MAX = 20
 """Live parents of an independent account. They do not count against its member's limit."""
 ROWS_MAX = 1000
 AMENDMENTS_KEPT = 16
-RETRY_HORIZON_NS = 300 * NS_PER_S
+RETRY_HORIZON_NS = DEFAULT_WINDOW.horizon_s * NS_PER_S
 """No request id expires sooner, so a retry is safe across a day end."""
 CURVE_BUCKET = "5m"
 _NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account", "source"})
