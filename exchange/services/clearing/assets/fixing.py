@@ -15,7 +15,7 @@ from exchange.services.clearing.books.standing_price import standing_price, stat
 
 
 def fix(books: Books, option: Instrument) -> None:
-    """Take the underlying's present price."""
+    """Fix an option's expiry price at the underlying's current price."""
     market, key = books.market, option.option.underlying_id
     given = given_price(books, key)
     source = FixingSource(
@@ -51,7 +51,7 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
 
 
 def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
-    """Take anew the prices that an erroneous trade may have given."""
+    """Recalculate the options' expiry prices after a trade bust or correction."""
     wrong = event.former_price if isinstance(event, TradeCorrected) else event.price
     standing = cache(partial(standing_price, books, event.instrument_id))
     repeated = cache(partial(books.history.last_price, event.instrument_id, at=wrong))

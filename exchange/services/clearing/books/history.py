@@ -119,7 +119,7 @@ class History:
         yield from map(_trade, self._select(TRADES, selection, "buyer", "seller"))
 
     def last_price(self, instrument: int, after: int, through: int, *, at: int = 0) -> int:
-        """That of the last standing trade between two numbers, or the last `at` a price; else 0."""
+        """Price of the last unbusted trade in a range of trade numbers, or 0. `at` filters it."""
         columns = TRADES.c
         query = sa.select(columns.price).where(
             columns.id.between(after + 1, through),

@@ -62,7 +62,7 @@ class Market:
         self.accounts.put(account.account_id, account)
 
     def set_mark(self, key: int, price: int, head: Head) -> int:
-        """Set a mark without a trade. One that repeats the last trade still falls with its bust."""
+        """Set a mark without a trade. If it is unchanged, a bust can still revise it."""
         if price != self.marks.get(key):
             self.stated.put(key, StatedPrice(price, head.last_trade))
         return self.marks.put(key, price)

@@ -54,7 +54,7 @@ class FixingSource(msgspec.Struct):
         price: the underlying's at expiry; 0 = none.
         last_trade: the number of the books' last trade before expiry.
         stated: what applies if no trade stands; None if the price does not depend on trades.
-        was_closed: the underlying was, so the price is its closing price.
+        was_closed: the underlying was closed at expiry, so `price` is its closing price.
         auction: the price of a closing auction since, which takes precedence.
     """
 
