@@ -24,6 +24,8 @@ from hypothesis import HealthCheck, settings
 
 from tests.effort import IN_CI
 
+pytest_plugins = ["tests.cpu_budget"]
+
 OPT_IN = {
     "slow": "takes many seconds: make test-slow",
     "conformance": "needs outside clients: make conformance",
