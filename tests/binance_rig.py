@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from exchange.venue.apply import plan, send
 from exchange.venue.document import TEMPLATES, read_venue
 from tests.perpetual_rig import TIERS, set_index, set_terms
-from tests.service_rig import TIMEOUT_S
+from tests.waiting import TIMEOUT_S
 from tests.web_rig import web_venue
 
 ETH = "ETHUSDT"

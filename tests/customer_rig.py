@@ -14,7 +14,7 @@ from aiosmtpd.smtp import SMTP
 from exchange.api.v1.identity_service_pb2 import BeginEnrolmentRequest, EnrolRequest
 from exchange.services.identity.schema import LOGINS
 from exchange.services.identity.sign_in.factors import totp
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 PASSWORD = "a long enough password"
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from exchange.config.node_config import NodeConfig
@@ -13,6 +12,7 @@ from exchange.model.command import Command, CreateInstrument, CreateMember, Open
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.composition import Node
 from tests.recorder import ABC, buy, sell
+from tests.waiting import eventually
 
 STOCK: tuple[Command, ...] = (
     CreateMember("m1", "r1", "op"),
@@ -35,13 +35,6 @@ async def running(settings: NodeConfig) -> AsyncIterator[Node]:
     assert not faults, faults
 
 
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait until something that the node does by itself has happened."""
-    async with asyncio.timeout(10):
-        while not condition():  # noqa: ASYNC110 - the node tells nobody
-            await asyncio.sleep(0.002)
-
-
 async def send(node: Node | ClusterNode, *commands: Command) -> Outcome:
     """One submission; waits until it is committed and applied."""
     return await node.core.submit(b"".join(encode_command(c) for c in commands), len(commands))
@@ -50,5 +43,5 @@ async def send(node: Node | ClusterNode, *commands: Command) -> Outcome:
 async def trade(node: Node | ClusterNode, first: int = 0, rounds: int = 3) -> None:
     """Entries of two orders that trade."""
     for number in range(first, first + rounds):
-        await until(lambda: node.core.leadership.may_trade)  # lost where a machine is busy
+        await eventually(lambda: node.core.leadership.may_trade)  # lost where a machine is busy
         await send(node, buy(1, f"b{number}", 20, 1000), sell(2, f"s{number}", 15, 1000))

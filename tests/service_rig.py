@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import shutil
 import tempfile
@@ -26,20 +25,10 @@ from exchange.services.runtime.runner import Runner
 from exchange.services.runtime.settings import make_plan
 from storage.archive import prune
 from storage.data_directory import DataDirectory
+from tests.waiting import TIMEOUT_S, eventually
 
-TIMEOUT_S = 60
 TOKENS = {"root": "operator", **dict.fromkeys(("alice", "bob", "mm1", "mm2"), "member")}
 """With `secure`, the token of NAME is "NAME-token"."""
-
-
-async def eventually(condition):
-    """The first true result of a plain or async function."""
-    async with asyncio.timeout(TIMEOUT_S):
-        while True:
-            result = condition()
-            if result := await result if asyncio.iscoroutine(result) else result:
-                return result
-            await asyncio.sleep(0.02)
 
 
 async def refusal(call):

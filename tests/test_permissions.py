@@ -28,7 +28,8 @@ from exchange.services.web.app import application
 from exchange.services.web.binance.endpoints import ENDPOINTS
 from exchange.services.web.http.routing import BODY_METHODS, PREFIX, ROUTES
 from exchange.services.web.streaming.protocol import CHANNELS
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 MODULES = [one.name for one in pkgutil.iter_modules(v1.__path__) if one.name.endswith("_pb2")]

@@ -8,7 +8,8 @@ from functools import partial, partialmethod
 
 import aiohttp
 
-from tests.service_rig import TIMEOUT_S, venue
+from tests.service_rig import venue
+from tests.waiting import TIMEOUT_S
 
 
 class Socket:

@@ -17,7 +17,8 @@ from exchange.services.algos.execution.terms import DAY_NS, parse_terms
 from exchange.services.algos.learning.model import interval
 from exchange.sim import Market
 from tests.exchange.services.algos.rig import Algos, position, process, running_copies
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 SEEDS = range(100)
 BUCKETS = 78

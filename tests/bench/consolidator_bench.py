@@ -18,7 +18,8 @@ import tomli_w
 
 from cli.local.demo_setup import equity
 from tests.exchange.services.algos.rig import process
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 NAMES = [f"F{number}" for number in range(50)]
 LEVELS = 10

@@ -20,7 +20,8 @@ from replication.protocol.replica import Replica
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
 from tests.replication.link_desk import Pki
-from tests.replication.log_cluster import CLUSTER, NoSnapshots, SharedRegister, until
+from tests.replication.log_cluster import CLUSTER, NoSnapshots, SharedRegister
+from tests.waiting import until
 
 NAMES = ("n1", "n2")
 WAIT_S = 30.0

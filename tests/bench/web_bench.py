@@ -22,7 +22,7 @@ import uvloop
 
 from exchange.client import AsyncClient
 from exchange.rpc.access.open_files import raise_open_files
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 SECONDS = 10
 SUBSCRIBERS = 5000

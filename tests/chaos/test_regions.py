@@ -22,7 +22,7 @@ from cli.local.ports import free_ports
 from exchange.client import AsyncClient, instrument
 from tests.conformance.postgres import postgres
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 ONE_WAY_MS = 50
 RECOVERY_S = 60

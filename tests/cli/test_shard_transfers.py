@@ -12,7 +12,8 @@ import pytest
 from cli.local.local_exchange import running
 from exchange.client import Client
 from tests.cli.conftest import Exctl, exchange
-from tests.cli.test_shards import until, up
+from tests.cli.test_shards import up
+from tests.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

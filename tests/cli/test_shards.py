@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import signal
-import time
 import tomllib
 
 import pytest
@@ -13,6 +12,7 @@ import pytest
 from cli.local.local_exchange import running
 from cli.local.ports import free_ports
 from tests.cli.conftest import Exctl, Up, exchange, run
+from tests.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -42,13 +42,6 @@ def two_shards(data):
         until(lambda: running(data) is None)
         exchange("down", "--data", str(data))
     assert not any(running(path) for path in data.glob("shards/*/"))
-
-
-def until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def test_symbols_are_placed_as_asked_and_exported_with_their_shard(venue, tmp_path):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import time
 from contextlib import ExitStack, contextmanager
 
 from chaos.rig import namespaces
@@ -12,14 +11,6 @@ from tests.conformance.judges import missing
 RESOLVE = (
     'mount --bind "$0/hosts" /etc/hosts && mount --bind /dev/null /etc/resolv.conf && exec "$@"'
 )
-
-
-def eventually(check, seconds=90):
-    deadline = time.monotonic() + seconds
-    while not (found := check()):
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.3)
-    return found
 
 
 class Hosts:

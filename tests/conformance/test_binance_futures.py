@@ -13,6 +13,7 @@ from tests.binance_rig import ETH_PERP, futures_venue
 from tests.conformance.isolation import run_isolated
 from tests.conformance.judges import judge_python
 from tests.perpetual_rig import set_index, set_terms
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 
@@ -21,12 +22,10 @@ CLIENTS = {"with_ccxt": "ccxt", "with_sdk": "binance_sdk_derivatives_trading_usd
 
 async def move_the_market(rig, ready):
     """Longs pay 0.0001 % at least once, and then the index falls below the liquidation price."""
-    while not ready.exists():  # noqa: ASYNC110
-        await asyncio.sleep(0.05)
+    await eventually(ready.exists, seconds=120)
     rates = {"interest_rate": "0.000001", "funding_cap": "0.001"}
     await set_terms(rig.admin, ETH_PERP, funding_interval_ns=10**9, **rates)
-    while not await rig.dealer.get("income", incomeType="FUNDING_FEE"):  # noqa: ASYNC110
-        await asyncio.sleep(0.1)
+    await eventually(lambda: rig.dealer.get("income", incomeType="FUNDING_FEE"), every=0.1)
     await set_terms(rig.admin, ETH_PERP, funding_cap="0")
     await rig.dealer.delete("allOpenOrders", symbol=ETH_PERP)
     await rig.dealer.limit("BUY", 1, 2708)

@@ -28,6 +28,7 @@ from exchange.client import AsyncClient
 from tests.binance_rig import ETH, Key, crypto_venue, public_pem, set_up_crypto
 from tests.conformance.isolation import isolated, run_isolated
 from tests.conformance.judges import JUDGES, judge_python, missing
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -161,12 +162,16 @@ class Freqtrade:
             return sorted(db.execute(query)) if has_tables else []
 
     async def has(self, process, *wanted):
-        for _ in range(800):
+        def has_traded():
             assert process.returncode is None, self.log.read_text()
-            if self.trades() == list(wanted):
-                return
-            await asyncio.sleep(0.25)
-        pytest.fail(f"{self.trades()} is not {wanted}\n{self.log.read_text()}")
+            return self.trades() == list(wanted)
+
+        await eventually(
+            has_traded,
+            lambda: f"{self.trades()} is not {wanted}\n{self.log.read_text()}",
+            seconds=200,
+            every=0.25,
+        )
 
 
 async def move_market(dealer, symbol, price):

@@ -12,7 +12,7 @@ import pytest
 from cli.certify.run import certify
 from tests.conformance.judges import public_data
 from tests.conformance.test_fix_quickfix import client  # noqa: F401 - a fixture
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]
 

@@ -8,8 +8,9 @@ import pytest
 
 from exchange.config.node_config import ClockConfig
 from exchange.node.process.clock_health import read_error_ns
-from tests.conformance.hosts import eventually, hosts
+from tests.conformance.hosts import hosts
 from tests.conformance.judges import program
+from tests.waiting import until
 
 pytestmark = pytest.mark.conformance
 
@@ -40,8 +41,10 @@ def test_a_clock_has_a_bound_only_while_it_has_a_source(daemon, lost, tmp_path):
 
     with tempfile.TemporaryDirectory() as folder, hosts(tmp_path, "source", "node") as net:
         net.start("node", *daemon(folder, "node"))
-        eventually(lambda: "has no" in reading(), 30)
+        until(lambda: "has no" in reading(), seconds=90, every=0.3)
         source = net.start("source", *daemon(folder, "source"))
-        eventually(lambda: isinstance(bound := reading(), int) and 0 < bound < 10**9, 40)
+        until(
+            lambda: isinstance(bound := reading(), int) and 0 < bound < 10**9, seconds=90, every=0.3
+        )
         source.kill()
-        eventually(lambda: lost in str(reading()), 30)
+        until(lambda: lost in str(reading()), seconds=90, every=0.3)

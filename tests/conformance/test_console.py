@@ -15,7 +15,7 @@ from playwright.async_api import expect
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from tests.conformance.browser import check_accessible, console, rows
-from tests.service_rig import eventually
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]

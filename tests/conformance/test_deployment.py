@@ -17,9 +17,10 @@ import yaml
 from exchange.config import load_config
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import make_plan
-from tests.conformance.hosts import eventually, hosts
+from tests.conformance.hosts import hosts
 from tests.conformance.judges import program
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(400)]
 DEPLOY = ROOT / "deploy"
@@ -109,8 +110,12 @@ def test_a_real_api_server_accepts_the_chart(tmp_path):
         access = ("--server=https://127.0.0.1:6443", "--token=test", "--insecure-skip-tls-verify")
         kubectl = ("api", program("kubectl"), *access, "--cache-dir=cache")
         label = ("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
-        eventually(lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok")
-        eventually(lambda: not net.run(*kubectl, *label, check=False).returncode)
+        until(
+            lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok",
+            seconds=90,
+            every=0.3,
+        )
+        until(lambda: not net.run(*kubectl, *label, check=False).returncode, seconds=90, every=0.3)
         apply = (*kubectl, "apply", "--dry-run=server", "--warnings-as-errors", "-f")
 
         assert net.run(*apply, "good.yaml").stdout.count("created") == text.count("\nkind: ")
@@ -196,7 +201,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         exctl("pki issue venue/pki member buy")
         flags = ("--config.file=venue/prometheus.yaml", "--web.listen-address=127.0.0.1:9090")
         net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")
-        eventually(lambda: all(map(passes, pods)))
+        until(lambda: all(map(passes, pods)), seconds=90, every=0.3)
         assert all(passes(name, "livenessProbe") for name in pods)
         exctl("instrument add ABC --tick-size 1")
         for words in ("session open", "member add buy", "member add sell"):
@@ -209,23 +214,32 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         assert "may not" in curl(
             metrics, "--cert", "venue/pki/buy.pem", "--key", "venue/pki/buy.key"
         )
-        eventually(lambda: len(query("up == 1")) == len(pods))
-        leader = eventually(lambda: query("exchange_takes_commands == 1"))[0]["metric"]["instance"]
+        until(lambda: len(query("up == 1")) == len(pods), seconds=90, every=0.3)
+        leaders = until(lambda: query("exchange_takes_commands == 1"), seconds=90, every=0.3)
+        leader = leaders[0]["metric"]["instance"]
         leader = leader.removesuffix(":9100")
         processes[leader].kill()
-        eventually(lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'))
+        until(
+            lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'),
+            seconds=90,
+            every=0.3,
+        )
         for panel in json.loads((keys / "dashboard.json").read_text())["panels"]:
             found = query(panel["targets"][0]["expr"].replace("$job", "lockstep"))
             assert found or panel["title"] == "Rejections", panel["title"]
 
         net.change_address(leader)
         start(leader)
-        eventually(lambda: passes(leader))
+        until(lambda: passes(leader), seconds=90, every=0.3)
         exctl("cluster wait --for 60s")
         exctl(f"cluster transfer {leader.removeprefix('lockstep-')} --reason back")
         assert order("sell").get("filledQuantity") == "1"
         candles = ("exctl", "-o", "json", "candles", "ABC", "--interval", "1m")
-        eventually(lambda: "5000000000" in net.run("desk", *candles, check=False).stdout, 30)
+        until(
+            lambda: "5000000000" in net.run("desk", *candles, check=False).stdout,
+            seconds=90,
+            every=0.3,
+        )
         lines = (tmp_path / f"{leader}.log").read_text().splitlines()
         assert "role primary" in " ".join(json.loads(line)["message"] for line in lines)
 

@@ -18,7 +18,8 @@ from tests.exchange.services.consolidator.rig import (
     reaches,
     settings,
 )
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 

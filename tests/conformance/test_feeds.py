@@ -36,7 +36,8 @@ from exchange.services.runtime.history.files import LocalFiles, S3Files
 from tests.conformance.judges import judge_python, program
 from tests.conformance.seaweed import seaweed
 from tests.recorder import ABC, Recorder, buy, sell
-from tests.service_rig import Venue, eventually, venue
+from tests.service_rig import Venue, venue
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]
 

@@ -35,7 +35,8 @@ from tests.exchange.services.fix.dialogues import (
 )
 from tests.exchange.services.fix.perpetual_dialogue import perpetuals
 from tests.exchange.services.fix.rig import Counterparty, Trader, gateway_process
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]
 

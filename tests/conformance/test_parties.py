@@ -26,8 +26,8 @@ from tests.exchange.services.clearing.test_depository import RPC, with_details
 from tests.exchange.services.clearing.test_statements import LATER, two_periods
 from tests.exchange.services.reporting.test_regulatory import CONFIG
 from tests.exchange.services.reporting.test_reports import ALICE, BOB, CLIENT
-from tests.service_rig import eventually
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.conformance
 

@@ -24,7 +24,7 @@ from tests.conformance.browser import check_accessible, console, rows
 from tests.conformance.customer_steps import ask_for_link, enrol, go, send_details
 from tests.conformance.forms import click, complete, fill
 from tests.customer_rig import code_of, mail_server
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 

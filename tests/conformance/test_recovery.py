@@ -13,7 +13,8 @@ from tests.e2e.test_backup import offline
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.recovery.records import check_agreement, in_engine, notices, trades
 from tests.exchange.services.recovery.test_forks import lose_a_tail
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.conformance
 

@@ -17,7 +17,7 @@ from tests.cli.conftest import Exctl, Up, exchange
 from tests.conformance.browser import console, rows
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.test_sharded import ABC, XYZ
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -41,9 +41,7 @@ async def endpoint(data, protocol, other_than=""):
         found = json.loads(path.read_text()).get(protocol) if path.exists() else None
         return found != other_than and found
 
-    while not (found := published()):  # noqa: ASYNC110 - another process writes it
-        await asyncio.sleep(0.2)
-    return found
+    return await eventually(published, seconds=120)
 
 
 async def test_an_order_in_doubt_is_entered_once_after_the_gateway_is_killed(venue):

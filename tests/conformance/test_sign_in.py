@@ -11,7 +11,8 @@ from playwright.async_api import expect
 from cli.local.ports import free_port
 from tests.conformance.browser import check_accessible, console, rows
 from tests.conformance.judges import judge_python, program
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]

@@ -15,9 +15,10 @@ from tests.conformance.judges import program
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.conformance.softhsm import softhsm
-from tests.e2e.checked_load import check, eventually, load, progress
+from tests.e2e.checked_load import check, load, progress
 from tests.e2e.test_backup import holding, offline, settings
 from tests.node_rig import running
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.conformance
 

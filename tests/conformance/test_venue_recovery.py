@@ -16,13 +16,13 @@ import pytest
 
 from cli.local.ports import free_ports
 from exchange.services.runtime.definition import load_service
-from tests.conformance.hosts import eventually
 from tests.conformance.judges import program
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.conformance.test_deployment import DEPLOY, objects, render
 from tests.e2e.test_backup import offline
 from tests.service_rig import venue
+from tests.waiting import until
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 PROGRAMS = Path(sys.executable).parent
@@ -157,8 +157,8 @@ def test_the_chart_backs_up_two_shards_on_schedule_and_restores_them(tmp_path, m
         exctl(f"shard add s2 {second.rpartition(',')[0]}")
         exctl("instrument add ABC --tick-size 1 --shard s2")
         exctl("session open")
-        eventually(lambda: are_running("s1", "audit", "clearing", "backup"))
-        eventually(lambda: are_running("s2", "audit", "backup"))
+        until(lambda: are_running("s1", "audit", "clearing", "backup"), seconds=90, every=0.3)
+        until(lambda: are_running("s2", "audit", "backup"), seconds=90, every=0.3)
         keys = exctl("--shard s2 audit key")
         job = objects(text, "CronJob")["lockstep-backup"]["spec"]["jobTemplate"]["spec"]
         command = json.dumps(job["template"]["spec"]["containers"][0]["command"])
@@ -168,7 +168,7 @@ def test_the_chart_backs_up_two_shards_on_schedule_and_restores_them(tmp_path, m
     with ExitStack() as stack:
         pods.start(stack, render("--set", f"{Pods.FLAGS},clusterId=new,restore.url={made['path']}"))
         exctl("cluster wait")
-        eventually(lambda: are_running("s2", "audit"))
+        until(lambda: are_running("s2", "audit"), seconds=90, every=0.3)
         assert exctl("--shard s2 audit key") == keys
         assert "halted" in exctl("phase show").lower()
 

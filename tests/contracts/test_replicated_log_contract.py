@@ -11,7 +11,8 @@ from exchange.sequencer.ports import ReplicatedLog
 from replication.local_log import LocalLog
 from storage.errors import EntryNotFoundError
 from storage.memory import MemoryJournal
-from tests.replication.log_cluster import LogCluster, until
+from tests.replication.log_cluster import LogCluster
+from tests.waiting import until
 
 Leading = tuple[ReplicatedLog, Callable[[], None]]
 

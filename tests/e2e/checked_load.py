@@ -14,12 +14,7 @@ from chaos.checks.journal_reader import entries
 from chaos.clients.load import Trader, open_market
 from exchange.client import AsyncClient
 from tests.tidy_source import ROOT
-
-
-async def eventually(condition):
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - polls other threads and processes
-            await asyncio.sleep(0.02)
+from tests.waiting import eventually
 
 
 async def exctl(*arguments):

@@ -5,8 +5,6 @@ Nothing is replaced but the end of the process: faults are collected.
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -15,8 +13,7 @@ from cli.local.cluster_files import lay_out
 from exchange.config.node_config import load_config
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.composition import AnyNode, build_node
-
-WAIT_S = 20.0
+from tests.waiting import eventually
 
 
 class Cluster:
@@ -65,20 +62,21 @@ class Cluster:
         return found
 
     async def until(self, condition: Callable[[], bool], what: str) -> None:
-        """Wait for a condition."""
-        deadline = time.monotonic() + WAIT_S
-        while not condition():
-            told = {name: errors for name, errors in self.faults.items() if errors}
-            assert not told, told
-            assert time.monotonic() < deadline, f"did not come within {WAIT_S} s: {what}"
-            await asyncio.sleep(0.005)
+        """Wait for a condition; a node's fault ends the wait."""
+
+        def holds() -> bool:
+            result = condition()
+            assert result or not any(self.faults.values()), self.faults
+            return result
+
+        await eventually(holds, what, every=0.005)
 
     async def until_fault(self, name: str, code: str) -> None:
         """Wait until a node would have stopped itself for this reason."""
-        deadline = time.monotonic() + WAIT_S
-        while not any(code in str(error) for error in self.faults[name]):
-            assert time.monotonic() < deadline, f"{name} does not stop: {self.faults[name]}"
-            await asyncio.sleep(0.01)
+        await eventually(
+            lambda: any(code in str(error) for error in self.faults[name]),
+            lambda: f"{name} does not stop: {self.faults[name]}",
+        )
 
     async def level(self, *names: str) -> None:
         """Wait until nodes have applied what the primary has."""
@@ -92,13 +90,13 @@ class Cluster:
 
     async def same_state(self, *names: str) -> None:
         """Wait until nodes have the same digests; the log may still be growing by itself."""
-        deadline = time.monotonic() + WAIT_S
-        while True:
-            digests = {name: await self.data(name).core.digest() for name in names}
-            if len(set(digests.values())) == 1:
-                return
-            assert time.monotonic() < deadline, digests
-            await asyncio.sleep(0.01)
+        digests = {}
+
+        async def agree() -> bool:
+            digests.update({name: await self.data(name).core.digest() for name in names})
+            return len(set(digests.values())) == 1
+
+        await eventually(agree, lambda: digests)
 
     async def in_sync(self, *names: str) -> None:
         """Wait until exactly these nodes are in sync."""

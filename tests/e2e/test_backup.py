@@ -26,9 +26,10 @@ from exchange.node.backup.restore import restore_point
 from exchange.node.market import pruner
 from storage.encryption.master_key import FileKey
 from tests.cli.conftest import run
-from tests.e2e.checked_load import check, eventually, exctl, load, progress
+from tests.e2e.checked_load import check, exctl, load, progress
 from tests.e2e.cluster_rig import clustered
 from tests.node_rig import STOCK, running, send, trade
+from tests.waiting import eventually
 
 
 def settings(path, **more):

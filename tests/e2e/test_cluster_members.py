@@ -17,8 +17,9 @@ from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.node.composition import build_node
 from tests.cli.conftest import Exctl, Up, exchange
-from tests.e2e.checked_load import check, eventually, exctl, load, progress
+from tests.e2e.checked_load import check, exctl, load, progress
 from tests.e2e.cluster_rig import clustered
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 

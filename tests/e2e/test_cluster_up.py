@@ -6,7 +6,6 @@ import json
 import os
 import signal
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -15,9 +14,9 @@ import pytest
 
 from cli.local.local_exchange import is_alive, running
 from tests.cli.conftest import Exctl, Up, exchange, run
+from tests.waiting import until
 
 pytestmark = pytest.mark.timeout(200)
-WAIT_S = 40.0
 
 
 @pytest.fixture
@@ -55,14 +54,8 @@ def nodes_of(told: dict[str, Any]) -> dict[str, dict[str, Any]]:
     return {node["name"]: node for node in told["nodes"]}
 
 
-def until(exctl: Exctl, is_so: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
-    deadline = time.monotonic() + WAIT_S
-    while True:
-        told = look(exctl)
-        if is_so(told):
-            return told
-        assert time.monotonic() < deadline, told
-        time.sleep(0.1)
+def status_when(exctl: Exctl, is_so: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
+    return until(lambda: is_so(status := look(exctl)) and status, lambda: look(exctl), every=0.1)
 
 
 def is_whole(told: dict[str, Any]) -> bool:
@@ -85,7 +78,7 @@ def primary_of(told: dict[str, Any]) -> dict[str, Any]:
 
 
 def test_the_shard_option_does_not_depend_on_an_arbiter_or_a_dead_node(data: Path) -> None:
-    nodes = nodes_of(until(Exctl(up(data).endpoint), is_whole))
+    nodes = nodes_of(status_when(Exctl(up(data).endpoint), is_whole))
     endpoints = [nodes["arbiter"]["endpoint"], "127.0.0.1:1", nodes["n1"]["endpoint"]]
 
     refused = Exctl(",".join(endpoints))("--shard", "s2", "book", "ABC", code=1)
@@ -98,7 +91,7 @@ def test_the_primary_is_killed_and_trading_goes_on(data: Path) -> None:
     exctl = Exctl(started.endpoint)
     submit = ("order", "submit", "--member", "alice", "--cl-ord-id", "a1", "ABC", "buy", "3", "99")
     first = exctl.json(*submit)
-    before = until(exctl, is_whole)
+    before = status_when(exctl, is_whole)
     assert {node["role"] for node in before["nodes"]} == {"primary", "standby", "arbiter", "dr"}
     old = primary_of(before)
 
@@ -112,25 +105,25 @@ def test_the_primary_is_killed_and_trading_goes_on(data: Path) -> None:
     assert again["poss_dup"]
     assert again["reports"][0]["order_id"] == first["reports"][0]["order_id"]
     exctl("order", "submit", "--member", "bob", "ABC", "sell", "1", "market")
-    whole = until(exctl, is_whole)
+    whole = status_when(exctl, is_whole)
     assert nodes_of(whole)[old["name"]]["role"] == "standby"
     assert nodes_of(whole)[old["name"]]["pid"] != old["pid"]
-    until(exctl, agrees)
+    status_when(exctl, agrees)
 
 
 def test_operators_switch_fence_and_let_in_again(data: Path) -> None:
     exctl = Exctl(up(data).endpoint)
-    until(exctl, is_whole)
+    status_when(exctl, is_whole)
     why = ("--reason", "drill")
     assert exctl.json("cluster", "transfer", "n2", *why)["primary"] == "n2"
     # The register names n2 a moment before n2 itself leads.
-    until(exctl, lambda told: is_whole(told) and nodes_of(told)["n2"]["role"] == "primary")
+    status_when(exctl, lambda told: is_whole(told) and nodes_of(told)["n2"]["role"] == "primary")
     fenced = exctl.json("cluster", "fence", "n1", "--yes", *why)
     assert fenced["fenced"] == {"n1": "drill"}
-    until(exctl, lambda told: nodes_of(told)["n1"]["role"] == "fenced")
+    status_when(exctl, lambda told: nodes_of(told)["n1"]["role"] == "fenced")
     exctl("order", "submit", "--member", "alice", "ABC", "buy", "1", "99")
     exctl("cluster", "unfence", "n1", *why)
-    until(exctl, is_whole)
+    status_when(exctl, is_whole)
     assert exctl.json("cluster", "mode", "pause", *why)["on_single_copy"] == "ON_SINGLE_COPY_PAUSE"
     assert "dr" in exctl("dr", "status").stdout
     exctl("digest", "--diff", *exctl.endpoint.split(",")[:2])
@@ -142,7 +135,7 @@ def test_a_whole_cluster_comes_back_with_everything(data: Path) -> None:
     first = up(data)
     exctl = Exctl(first.endpoint)
     exctl("order", "submit", "--member", "alice", "--cl-ord-id", "a1", "ABC", "buy", "3", "99")
-    pids = [int(node["pid"]) for node in until(exctl, is_whole)["nodes"]]
+    pids = [int(node["pid"]) for node in status_when(exctl, is_whole)["nodes"]]
     down = exchange("down", "--data", str(data))
     assert down.returncode == 0, down.stderr
     assert not any(is_alive(pid) for pid in pids)
@@ -150,7 +143,7 @@ def test_a_whole_cluster_comes_back_with_everything(data: Path) -> None:
 
     second = up(data)
     assert second.endpoint == first.endpoint
-    told = until(exctl, is_whole)
+    told = status_when(exctl, is_whole)
     assert int(primary_of(told)["epoch"]) > 1
     shown = exctl.json("order", "show", "--member", "alice", "a1")
     assert shown["ord_status"] == "ORD_STATUS_NEW"
@@ -159,7 +152,7 @@ def test_a_whole_cluster_comes_back_with_everything(data: Path) -> None:
 @pytest.mark.slow
 def test_a_cluster_that_waits_for_an_operator_starts_and_says_so(data: Path) -> None:
     exctl = Exctl(up(data).endpoint)
-    until(exctl, is_whole)
+    status_when(exctl, is_whole)
     why = ("--reason", "drill")
     exctl("cluster", "mode", "pause", *why)
     exctl("cluster", "fence", "n2", "--yes", *why)
@@ -173,7 +166,7 @@ def test_a_cluster_that_waits_for_an_operator_starts_and_says_so(data: Path) -> 
 
 @pytest.mark.slow
 def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data: Path) -> None:
-    until(Exctl(up(data).endpoint), is_whole)
+    status_when(Exctl(up(data).endpoint), is_whole)
     exchange("down", "--data", str(data))
     register = data / "nodes" / "n1" / "data" / "register.log"
     content = bytearray(register.read_bytes())
@@ -192,5 +185,5 @@ def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data
     subprocess.run(command.split(), check=True)
     again = exchange("up", "--data", str(data), timeout=120)
     assert (again.returncode, "n1 had stopped and runs again" in again.stdout) == (0, True)
-    until(exctl, is_whole)
-    until(exctl, agrees)
+    status_when(exctl, is_whole)
+    status_when(exctl, agrees)

@@ -13,7 +13,7 @@ from exchange.client import AsyncClient
 from exchange.model.units import NS_PER_S
 from tests.e2e.checked_load import exctl
 from tests.perpetual_rig import PERP, list_perpetual, set_terms, trade
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

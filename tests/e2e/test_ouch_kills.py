@@ -18,8 +18,8 @@ from chaos.rig.cluster import Cluster
 from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient
 from exchange.model.enums import ExecType
-from tests.e2e.checked_load import eventually
 from tests.ouch_rig import Ouch, cancel, decode, enter, replace
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ from cli.local.local_exchange import running
 from exchange.client import AsyncClient
 from tests.backtest_rig import BOOK, MAKER_FILE, lobster
 from tests.cli.conftest import exchange
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 

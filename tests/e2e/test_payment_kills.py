@@ -14,7 +14,7 @@ from cli.local.local_exchange import is_alive, running
 from exchange.client import AsyncClient, OutcomeUnknownError, UnavailableError
 from tests.cli.conftest import Up, exchange
 from tests.exchange.services.funding.rig import Desk, incoming, wallet_server
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 ROUNDS, PER_ROUND = ("service", "primary", "service", "service", "primary", "service"), 12

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import time
 from pathlib import Path
 
 import pytest
@@ -21,8 +20,9 @@ from replication.local_log import LocalLog
 from storage.archive import scan_all
 from storage.data_directory import DataDirectory
 from storage.verify import verify
-from tests.e2e.cluster_rig import WAIT_S, Cluster, clustered
+from tests.e2e.cluster_rig import Cluster, clustered
 from tests.node_rig import STOCK, running, send, trade
+from tests.waiting import TIMEOUT_S, eventually
 
 LEAST = RetentionConfig(bytes=1)
 """Only what recovery may need."""
@@ -45,11 +45,14 @@ def settings(path: Path) -> NodeConfig:
 
 async def pruned(node: Node, beyond: int) -> int:
     """Wait until the events begin after a seq; where they begin."""
-    deadline = time.monotonic() + WAIT_S
-    while node.core.first_seq <= beyond:
+
+    def is_pruned() -> bool:
+        if node.core.first_seq > beyond:
+            return True
         assert not node.core.alarms.texts, node.core.alarms.texts
-        assert time.monotonic() < deadline, f"events from {node.core.first_seq} on are kept"
-        await asyncio.sleep(0.01)
+        return False
+
+    await eventually(is_pruned, lambda: f"events from {node.core.first_seq} on are kept")
     return node.core.first_seq
 
 
@@ -100,14 +103,14 @@ async def test_an_archive_that_cannot_be_written_is_an_alarm_and_nothing_goes(
         in_the_way.write_text("a file")
         await send(node, *STOCK)
         await trade(node, 0, 100)
-        async with asyncio.timeout(WAIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while not node.core.alarms.texts:
                 await trade(node, node.core.applied_index, 1)
         assert "[retention]" in node.core.alarms.texts[0]
         assert "archive" in node.core.alarms.texts[0]
         assert node.core.first_seq == 1
         in_the_way.unlink()
-        async with asyncio.timeout(WAIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while node.core.alarms.texts:
                 await trade(node, node.core.applied_index, 1)
         assert await pruned(node, 1) > 1
@@ -123,11 +126,11 @@ async def test_a_follower_that_holds_the_log_up_is_an_alarm(
             held.setattr(LocalLog, "delete_prefix", lambda *_: None)
             await send(node, *STOCK)
             await trade(node, 0, 200)
-            async with asyncio.timeout(WAIT_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 while not node.core.alarms.texts:
                     await trade(node, node.core.applied_index, 1)
             assert "still has to be sent entry 1" in node.core.alarms.texts[0]
-        async with asyncio.timeout(WAIT_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while node.core.alarms.texts:
                 await trade(node, node.core.applied_index, 1)
         assert await pruned(node, 1) > 1

@@ -17,7 +17,7 @@ from exchange.services.runtime import Service
 from exchange.services.runtime.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
 from tests.cli.conftest import Exctl, Up, exchange
-from tests.service_rig import TIMEOUT_S, eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 

@@ -23,7 +23,7 @@ from exchange.client import AsyncClient
 from exchange.services.runtime.definition import choose_services
 from exchange.services.runtime.roles import CONSUMER_NICE
 from tests.cli.conftest import Up, exchange
-from tests.service_rig import TIMEOUT_S, eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 

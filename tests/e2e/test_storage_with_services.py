@@ -13,7 +13,8 @@ from exchange.node.market import pruner
 from exchange.services.runtime import Service
 from tests.e2e.checked_load import exctl
 from tests.e2e.test_backup import offline
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 
 class Config(msgspec.Struct, frozen=True):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import shutil
-import time
 import tomllib
 from contextlib import AsyncExitStack
 from datetime import UTC, datetime
@@ -33,8 +32,9 @@ from tests.exchange.services.fix.rig import Trader
 from tests.exchange.test_shard_repair import funded_book, send
 from tests.node_rig import STOCK, running, trade
 from tests.node_rig import send as send_commands
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually, until
 
 pytestmark = pytest.mark.slow
 
@@ -347,8 +347,8 @@ def test_a_local_venue_restored_to_an_earlier_time_keeps_what_the_log_does_not_h
         while (listed := run(*reviews)).exit_code:  # identity waits for its lease
             assert "SERVICE_NOT_RUNNING" in listed.stderr
         assert "Example Ltd" in listed.stdout
-        while run("--endpoints", exctl.endpoint, *patient, "service", "list").exit_code:
-            time.sleep(0.2)  # until every service has rewound and is healthy
+        services = "--endpoints", exctl.endpoint, *patient, "service", "list"
+        until(lambda: not run(*services).exit_code, "healthy services", seconds=120, every=0.2)
         exctl(*patient, "resume", "--market", "--direct", "--reason", "checked", "--yes")
         assert "halted" not in exctl(*patient, "phase", "show").stdout.lower()
     finally:

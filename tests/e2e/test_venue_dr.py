@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -16,6 +15,7 @@ from tests.cli.conftest import exchange, run
 from tests.e2e.test_backup import offline
 from tests.e2e.test_venue_backup import cash_on, up
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 PATIENT = "--operator", "root", "--timeout", "60"
 RESUME = "resume", "--market", "--direct", "--reason", "checked", "--yes"
@@ -70,9 +70,12 @@ def serving(folder):
         subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log) as process,
     ):
         try:
-            while not ((found := running(folder / "data")) and found.endpoint):
+
+            def listens():
                 assert process.poll() is None, (folder / "test.log").read_text()
-                time.sleep(0.05)
+                return (found := running(folder / "data")) and found.endpoint
+
+            until(listens)
             yield
         finally:
             process.terminate()

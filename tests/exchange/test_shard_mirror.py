@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from exchange.client import AsyncClient
 from exchange.client.messages import AccountLimits, MemberLimits, Restriction, RunawayLimits
-from tests.service_rig import eventually
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 async def test_limits_of_an_account_that_is_not_copied_yet_follow_it(tmp_path, monkeypatch):

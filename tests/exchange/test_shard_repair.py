@@ -14,8 +14,9 @@ from exchange.model.shard_transfer import PARCELS
 from exchange.services.shards import repair
 from tests.cli.conftest import Exctl
 from tests.exchange.test_shard_transfers import UP, assert_book_is_on, cash, courier, fill_book
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -24,6 +24,7 @@ from exchange.model.shard_transfer import PARCELS
 from exchange.model.shards import shard_number
 from exchange.services.shards.courier import run_courier
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 UP = {"from_shard": "s1", "to_shard": "s2"}
@@ -38,9 +39,10 @@ async def cash(rig, member="alice"):
 
 
 async def until_empty(read):
-    async with asyncio.timeout(60):
-        while await read():  # noqa: ASYNC110 - another task does the work
-            await asyncio.sleep(0.02)
+    async def is_empty():
+        return not await read()
+
+    await eventually(is_empty)
 
 
 @asynccontextmanager

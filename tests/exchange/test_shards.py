@@ -24,8 +24,9 @@ from exchange.gateway.server import GatewayServer
 from exchange.model.enums import ExecType, Phase
 from exchange.model.shards import shard_number
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

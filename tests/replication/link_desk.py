@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 from replication.links.identity import LinkIdentity
 from replication.links.tls import LinkSettings, TlsEndpoint, TlsLinks
-
-WAIT_S = 10.0
+from tests.waiting import TIMEOUT_S, until
 
 
 class Pki:
@@ -56,7 +54,7 @@ class Recorder:
         self._record("up", peer, generation)
 
     def on_frame(self, peer: str, generation: int, frame: bytes) -> None:
-        self.gate.wait(WAIT_S)
+        self.gate.wait(TIMEOUT_S)
         self._record("frame", peer, generation, frame)
         if self.reply_to is not None:
             self.reply_to.send(peer, frame)
@@ -76,7 +74,7 @@ class Recorder:
     def downs(self) -> list[str]:
         return [call[3] for call in self.calls if call[0] == "down"]
 
-    def wait(self, condition: Callable[[], bool], seconds: float = WAIT_S) -> None:
+    def wait(self, condition: Callable[[], bool], seconds: float = TIMEOUT_S) -> None:
         with self.changed:
             assert self.changed.wait_for(condition, seconds), self.calls[-5:]
 
@@ -106,10 +104,7 @@ class Node:
 
     def wait_problem(self, peer: str, part: str) -> str:
         """Wait until the link's problem contains `part`."""
-        deadline = time.monotonic() + WAIT_S
-        while part not in self.problem(peer):
-            assert time.monotonic() < deadline, self.problem(peer)
-            time.sleep(0.01)
+        until(lambda: part in self.problem(peer), lambda: self.problem(peer))
         return self.problem(peer)
 
 

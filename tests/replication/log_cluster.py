@@ -27,18 +27,9 @@ from replication.register import (
 )
 from replication.replicator import Replicator
 from storage.memory import MemoryJournal
+from tests.waiting import until
 
 CLUSTER = "test-cluster"
-WAIT_S = 10.0
-
-
-def until(condition: Callable[[], bool], what: str, wait_s: float = WAIT_S) -> None:
-    """Wait for a condition; AssertionError saying `what` did not come."""
-    deadline = time.monotonic() + wait_s
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"did not come within {wait_s} s: {what}")
-        time.sleep(0.002)
 
 
 class SharedRegister:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -11,10 +10,10 @@ from replication.links.port import Links
 from replication.raft.file import DiskFile
 from replication.raft.register import RaftRegister, RaftSettings
 from replication.register import RegisterValue
+from tests.waiting import until
 
 NAMES = ("a1", "n1", "n2")
 ARBITER = "a1"
-WAIT_S = 10.0
 
 
 class Trio:
@@ -59,12 +58,9 @@ class Trio:
         self.stop()
         self.network.stop_clock()
 
-    def wait(self, condition: Callable[[], bool], seconds: float = WAIT_S) -> None:
+    def wait(self, condition: Callable[[], bool]) -> None:
         """Wait until a condition of this trio holds."""
-        deadline = time.monotonic() + seconds
-        while not condition():
-            assert time.monotonic() < deadline, self.statuses()
-            time.sleep(0.005)
+        until(condition, self.statuses, every=0.005)
 
     def statuses(self) -> Mapping[str, object]:
         """How every voter sees it; for messages of tests that fail."""

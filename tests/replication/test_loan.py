@@ -10,7 +10,7 @@ import pytest
 from replication.links import loan as loan_module
 from replication.links.loan import Loan
 from tests.replication.link_desk import Node, settings_of
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from replication.log_writer import HERE_BYTES_MAX, HERE_S_MAX, LogWriter
 from replication.protocol.effects import Append
 from storage.errors import DiskFaultError
 from storage.memory import MemoryJournal
-from tests.replication.log_cluster import until
+from tests.waiting import TIMEOUT_S, until
 
 
 class GatedJournal(MemoryJournal):
@@ -24,7 +24,7 @@ class GatedJournal(MemoryJournal):
         self.writes: list[list[int]] = []
 
     def append(self, entries: Sequence[tuple[int, bytes]], *, committed: int = 0) -> None:
-        assert self.gate.wait(10)
+        assert self.gate.wait(TIMEOUT_S)
         self.writes.append([index for index, _ in entries])
         super().append(entries, committed=committed)
 
@@ -79,7 +79,7 @@ def test_work_queued_during_hold_does_not_deadlock() -> None:
 
     def wait_for_the_other() -> None:  # as an installation does, which closes the market
         began.set()
-        other.join(5)
+        other.join(TIMEOUT_S)
         stuck.append(other.is_alive())
 
     def hold_a_moment() -> None:
@@ -230,7 +230,7 @@ def test_appends_queued_during_an_inline_write_stay_in_order() -> None:
     writer.attend()
     assert not writer.hold(lambda: False)
     journal.gate.set()
-    receiving.join(10)
+    receiving.join(TIMEOUT_S)
     writer.stop()
     assert [index for write in journal.writes for index in write] == [1, 2, 3]
     assert told[0] == (1, "receiving")

@@ -62,6 +62,6 @@ def test_changes_failures_and_restarts_over_tls(trio: Trio) -> None:
     trio.stop(ARBITER)
     assert trio.registers["n1"].compare_and_set(6, value(7))
     trio.start(ARBITER)
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     trio.wait(lambda: trio.registers[ARBITER].read() == value(7))
     assert trio.halts == []

@@ -22,6 +22,7 @@ from replication.register import (
     RegisterValue,
 )
 from tests.replication.register_trio import ARBITER, NAMES, Trio, value
+from tests.waiting import TIMEOUT_S
 
 
 @pytest.fixture
@@ -54,7 +55,7 @@ def test_exactly_one_concurrent_change_per_version_wins(trio: Trio, round_: int)
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(30.0)
+        thread.join(TIMEOUT_S)
     assert len(won) == 5
     trio.wait(lambda: {one.read().version for one in trio.registers.values()} == {5})
     assert len({one.read().primary for one in trio.registers.values()}) == 1
@@ -145,12 +146,12 @@ def test_the_arbiter_gets_the_leadership(trio: Trio) -> None:
     trio.stop(ARBITER)
     trio.wait(lambda: trio.leader() in {"n1", "n2"})
     trio.start(ARBITER)
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     assert trio.registers["n1"].compare_and_set(0, value(1))
 
 
 def test_losing_a_data_node_needs_no_election(trio: Trio) -> None:
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     term = trio.registers["n2"].status().term
     trio.stop("n1")
     assert trio.registers["n2"].compare_and_set(0, value(1, primary="n2"))
@@ -173,7 +174,7 @@ def test_health_follows_the_majority(trio: Trio) -> None:
 def test_a_voter_with_an_emptied_disk_catches_up_and_votes_again(trio: Trio) -> None:
     for version in range(3):
         assert trio.registers["n1"].compare_and_set(version, value(version + 1))
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     trio.stop("n2")
     (trio.folder / "n2.log").unlink()
     trio.start("n2")
@@ -185,7 +186,7 @@ def test_a_voter_with_an_emptied_disk_catches_up_and_votes_again(trio: Trio) -> 
 
 def test_a_voter_with_an_emptied_disk_elects_nobody(trio: Trio) -> None:
     assert trio.registers["n1"].compare_and_set(0, value(1))
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     trio.stop("n2", ARBITER)
     (trio.folder / "n2.log").unlink()
     trio.start("n2")
@@ -199,7 +200,7 @@ def test_a_voter_with_an_emptied_disk_elects_nobody(trio: Trio) -> None:
 
 def test_a_voter_with_an_old_copy_of_its_journal_elects_nobody(trio: Trio) -> None:
     """A copy from before has forgotten votes and changes that its voter acknowledged."""
-    trio.wait(lambda: trio.leader() == ARBITER, 20.0)
+    trio.wait(lambda: trio.leader() == ARBITER)
     old = (trio.folder / "n2.log").read_bytes()
     for version in range(3):
         assert trio.registers["n1"].compare_and_set(version, value(version + 1))

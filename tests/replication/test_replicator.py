@@ -17,7 +17,8 @@ from replication.protocol.effects import CompareAndSet
 from replication.register import OutcomeUnknown, RegisterValue
 from storage.errors import DiskFaultError
 from storage.segment import read_segment
-from tests.replication.log_cluster import WAIT_S, LogCluster, until
+from tests.replication.log_cluster import LogCluster
+from tests.waiting import TIMEOUT_S, until
 
 
 @pytest.fixture
@@ -200,14 +201,14 @@ def test_the_lease_ends_as_soon_as_a_planned_switch_starts(
     append, gate = journal.append, threading.Event()
 
     def wait_and_append(entries: list[tuple[int, bytes]], *, committed: int = 0) -> None:
-        assert gate.wait(WAIT_S)
+        assert gate.wait(TIMEOUT_S)
         append(entries, committed=committed)
 
     assert first.append(b"before")
     cluster.until_level(1, "n1", "n2")
     until(lambda: first.log.may_serve, "a lease")
     monkeypatch.setattr(journal, "append", wait_and_append)
-    monkeypatch.setattr(replicator, "TICK_S", WAIT_S)
+    monkeypatch.setattr(replicator, "TICK_S", TIMEOUT_S)
     time.sleep(0.05)  # the tickers are in their long wait
     assert first.append(b"under way")
     served = first.log.may_serve
@@ -284,7 +285,7 @@ def test_only_the_newest_queued_register_change_is_submitted(
 
     def wait_and_lose(expected_version: int, _: RegisterValue) -> bool:
         asked.append(expected_version)
-        assert gate.wait(WAIT_S)
+        assert gate.wait(TIMEOUT_S)
         return False
 
     monkeypatch.setattr(register, "compare_and_set", wait_and_lose)
@@ -335,10 +336,10 @@ def test_a_primary_whose_disk_hangs_between_two_entries_steps_aside(
     with ThreadPoolExecutor(2) as threads:
         try:
             threads.submit(first.log.delete_prefix, 1)
-            assert hangs.wait(WAIT_S)
+            assert hangs.wait(TIMEOUT_S)
             written = threads.submit(first.append, b"waits")
             second = cluster.primary(other_than=first.name)
-            assert not written.result(WAIT_S)
+            assert not written.result(TIMEOUT_S)
         finally:
             goes_on.set()
     assert list(second.journal.scan(1)) == [(1, b"kept")]

@@ -25,6 +25,7 @@ from replication.links.frames import (
 from replication.links.identity import LinkIdentity
 from replication.links.port import LinkError
 from tests.replication.link_desk import Node, Pki, settings_of
+from tests.waiting import TIMEOUT_S
 
 Make = Callable[..., Node]
 
@@ -89,7 +90,7 @@ def test_send_on_a_corrupted_connection_returns_false(
     assert other is not None
     other._sock.sendall(b"\x17\x03\x03\x00\x20" + bytes(32))  # noqa: SLF001  # no record of TLS
     try:
-        assert closing.wait(10)
+        assert closing.wait(TIMEOUT_S)
         assert not any(n1.links.send("n2", bytes(size)) for size in (10, 600_000, 10))
     finally:
         gate.set()

@@ -12,6 +12,7 @@ import pytest
 
 from replication.links.port import LinkState
 from tests.replication.link_desk import Node, Pki, settings_of
+from tests.waiting import TIMEOUT_S
 
 SECONDS = 2.0
 
@@ -59,7 +60,7 @@ def test_a_generation_is_gapless_whatever_breaks(tmp_path: Path, is_plain: bool)
     time.sleep(SECONDS)
     stop.set()
     for thread in threads:
-        thread.join(10.0)
+        thread.join(TIMEOUT_S)
     states: list[LinkState] = [n1.links.peers()["n2"], n2.links.peers()["n1"]]
     for node in (n1, n2):
         node.endpoint.stop()

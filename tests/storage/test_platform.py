@@ -5,7 +5,6 @@ from __future__ import annotations
 import fcntl
 import subprocess
 import sys
-import time
 from contextlib import ExitStack
 
 import pytest
@@ -16,6 +15,7 @@ from storage.errors import OutOfResourcesError
 from storage.verify import verify
 from tests.cli.conftest import Exctl, running
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 CONSTRAINED = """
 import os, resource, time
@@ -79,8 +79,5 @@ def test_full_reader_slots_are_not_damage_and_the_node_frees_dead_ones(tmp_path)
         with pytest.raises(OutOfResourcesError, match="could not be checked"):
             verify(data)
         reader.kill()
-        deadline = time.monotonic() + 60
-        while f" {reader.pid} " in index.raw.readers():
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        until(lambda: f" {reader.pid} " not in index.raw.readers())
         assert verify(data).ok

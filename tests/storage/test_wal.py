@@ -22,6 +22,7 @@ from storage.journal import LmdbJournal
 from storage.log_table import Records
 from storage.verify import verify
 from storage.wal import WAL_FILE, WriteAheadLog, read_live, read_wal
+from tests.waiting import TIMEOUT_S
 
 SECTOR: Final = 512
 HALF: Final = 16 * SECTOR
@@ -183,7 +184,7 @@ def slow_lmdb(journal: LmdbJournal) -> Iterator[threading.Event]:
     gate, put = threading.Event(), journal._put  # noqa: SLF001 - the one place where it takes them
 
     def wait_and_put(records: Records, committed: int) -> None:
-        assert gate.wait(20)
+        assert gate.wait(TIMEOUT_S)
         put(records, committed)
 
     with (

@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -17,6 +16,7 @@ from chaos.__main__ import main
 from chaos.rig import namespaces
 from chaos.rig.namespace_site import fill, in_namespaces, make_room, sweep_disks
 from chaos.rig.namespaces import NAMED, NamespaceError, NamespaceNetwork, sweep
+from tests.waiting import until
 
 root = pytest.mark.root
 needs_tools = pytest.mark.skipif(bool(namespaces.missing()), reason=namespaces.missing())
@@ -138,11 +138,8 @@ def test_an_interrupted_run_cleans_up(tmp_path: Path, number: signal.Signals) ->
         stderr=subprocess.DEVNULL,
     )
     logs = "lockstep-chaos-*/run/nodes/n1/node.log"
-    deadline = time.monotonic() + 60
-    while not list(tmp_path.glob(logs)):
-        assert run.poll() is None
-        assert time.monotonic() < deadline, "no node was started"
-        time.sleep(0.05)
+    until(lambda: run.poll() is not None or list(tmp_path.glob(logs)), "no node was started")
+    assert run.poll() is None
     run.send_signal(number)
     try:
         assert run.wait(60) != 0

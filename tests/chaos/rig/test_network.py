@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from chaos.rig.network import Network, RelayNetwork
+from tests.waiting import TIMEOUT_S
 
 SOON_S = 0.15
 
@@ -107,7 +108,7 @@ async def test_an_isolated_node_makes_no_new_connection_and_sees_no_end(
     await asyncio.sleep(SOON_S)
     assert (listener.ends, len(listener.writers)) == (0, 1)
     network.heal()
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(TIMEOUT_S):
         await listener.ended.wait()
     second.close()
 

@@ -14,6 +14,7 @@ import pytest
 
 from chaos.rig import shim
 from chaos.rig.shim import Levers
+from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(bool(shim.missing()), reason=shim.missing())
 
@@ -117,10 +118,7 @@ def test_a_hung_flush_returns_when_it_is_let(levers: Levers, tmp_path: Path) -> 
         stdout=subprocess.PIPE,
         text=True,
     )
-    deadline = time.monotonic() + 20
-    while not levers.disk_hits:
-        assert time.monotonic() < deadline, "the flush was not met"
-        time.sleep(0.005)
+    until(lambda: levers.disk_hits, "the flush was not met")
     assert process.poll() is None
     levers.heal()
     output, _ = process.communicate(timeout=20)

@@ -12,8 +12,9 @@ from cli.local.up_single import give_demo
 from exchange.model.enums import OrderFlag
 from exchange.model.units import DAY_NS
 from exchange.rpc.catalogue import request_for
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 async def test_everything_trades_the_pairs_agree_and_funds_arrive_once(tmp_path, monkeypatch):

@@ -25,6 +25,7 @@ from exchange.node.data.superseded import supersede
 from storage.data_directory import DataDirectory
 from storage.lock import LOCK_FILE, DirectoryLock
 from tests.cli.conftest import exchange
+from tests.waiting import TIMEOUT_S, until
 
 STILL = (sys.executable, "-m", "tests.cli.still_node")
 
@@ -54,14 +55,15 @@ def supervisor(
     assert made.stop() == []
 
 
-def until(check: Callable[[], object], supervisor: Supervisor | None = None) -> None:
-    """Wait until `check` holds, at most 20 s; the supervisor looks after its nodes meanwhile."""
-    deadline = time.monotonic() + 20
-    while not check():
-        assert time.monotonic() < deadline
-        if supervisor is not None:
+def supervise(supervisor: Supervisor, check: Callable[[], object]) -> None:
+    """Let the supervisor look after its nodes until `check` holds."""
+
+    def holds() -> object:
+        if not (result := check()):
             supervisor.poll()
-        time.sleep(0.01)
+        return result
+
+    until(holds)
 
 
 def all_run(nodes: list[LocalNode]) -> bool:
@@ -78,7 +80,7 @@ def test_a_killed_node_is_started_again(
     first = supervisor.watched[0]
     killed = first.pid
     os.kill(killed, signal.SIGKILL)
-    until(lambda: first.pid != killed and running(nodes[0].data), supervisor)
+    supervise(supervisor, lambda: first.pid != killed and running(nodes[0].data))
     assert f"n1: pid {killed} was ended by SIGKILL" in lines[0]
     assert f"n1: started again (pid {first.pid})" in lines[1]
     assert supervisor.refused() == []
@@ -89,7 +91,7 @@ def test_a_node_that_gave_up_is_left_to_a_person(
 ) -> None:
     (nodes[1].directory / "exit").write_text("70", "utf-8")
     supervisor.start()
-    until(supervisor.refused, supervisor)
+    supervise(supervisor, supervisor.refused)
     assert supervisor.refused() == ["n2"]
     assert "n2: pid" in lines[0]
     assert lines[0].endswith("ended with status 70:\nthis node refuses to start")
@@ -112,7 +114,7 @@ def test_a_rotated_log_costs_the_last_words_at_most(
         log.rename(log.with_suffix(".1"))
     else:
         log.write_text("the end of it", "utf-8")
-    until(lambda: lines, supervisor)
+    supervise(supervisor, lambda: lines)
     told = {"moved": "node.log is not there", "truncated": "the end of it"}[rotated]
     assert lines[0].startswith("n1: pid")
     assert lines[0].endswith(told)
@@ -156,7 +158,7 @@ def test_a_node_that_gave_up_is_looked_after_again_once_it_runs(
     wish = nodes[1].directory / "exit"
     wish.write_text("70", "utf-8")
     supervisor.start()
-    until(supervisor.refused, supervisor)
+    supervise(supervisor, supervisor.refused)
     assert start_stopped(data, STILL) == 1
     told = capfd.readouterr().err
     assert "n2 does not start:\nthis node refuses to start" in told
@@ -165,7 +167,7 @@ def test_a_node_that_gave_up_is_looked_after_again_once_it_runs(
     wish.unlink()
     assert start_stopped(data, STILL) == 0
     assert "n2 had stopped and runs again" in capfd.readouterr().out
-    until(lambda: not supervisor.refused(), supervisor)
+    supervise(supervisor, lambda: not supervisor.refused())
     assert lines[-1] == f"n2: runs again (pid {supervisor.watched[1].pid})"
 
 
@@ -186,7 +188,7 @@ def test_a_primary_needs_two_voters_and_a_log(
         if node.name in broken:
             (node.directory / "exit").write_text("1", "utf-8")
     supervisor.start()
-    until(lambda: set(supervisor.refused()) == broken, supervisor)
+    supervise(supervisor, lambda: set(supervisor.refused()) == broken)
     assert supervisor.can_lead() is leads
 
 
@@ -200,7 +202,7 @@ def test_nodes_that_run_already_are_taken_over(
     assert supervisor.watched[0].pid == before.pid
     before.kill()
     before.wait()
-    until(lambda: supervisor.watched[0].pid != before.pid, supervisor)
+    supervise(supervisor, lambda: supervisor.watched[0].pid != before.pid)
     until(lambda: all_run(nodes))
     assert f"pid {before.pid} has ended" in lines[0]
 
@@ -221,7 +223,7 @@ def test_a_node_that_somebody_has_just_started_again_stops_with_the_others(
     again = subprocess.Popen([*STILL, str(nodes[0].config)])
     until(lambda: running(nodes[0].data))
     assert supervisor.stop() == []
-    assert again.wait(10) == 0
+    assert again.wait(TIMEOUT_S) == 0
     assert not any(running(node.data) for node in nodes)
 
 
@@ -235,7 +237,7 @@ def test_a_node_stops_although_its_lock_still_named_the_former_process(
     monkeypatch.setattr(module, "running", lambda data: stale.pop() if stale else running(data))
 
     assert supervisor.stop() == []
-    assert again.wait(10) == 0
+    assert again.wait(TIMEOUT_S) == 0
 
 
 def test_nodes_without_a_supervisor_are_stopped_by_down(data: Path, nodes: list[LocalNode]) -> None:

@@ -16,6 +16,7 @@ import pytest
 from cli.security.pki import MEMBER, NODE, OPERATOR, PkiError, init, issue, renew, revoke, show
 from exchange.rpc.access.sealed_secrets import create_key_file
 from tests.cli.conftest import run
+from tests.waiting import TIMEOUT_S
 
 
 def mode(path: Path) -> int:
@@ -51,7 +52,7 @@ def shake_hands(server: ssl.SSLContext, client: ssl.SSLContext) -> Any:
             link.sendall(b"x")
     except (ssl.SSLError, OSError) as error:
         seen.append(error)
-    thread.join(10)
+    thread.join(TIMEOUT_S)
     return seen[0]
 
 

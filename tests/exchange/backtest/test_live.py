@@ -27,7 +27,8 @@ from tests.backtest_rig import (
     lobster,
     replayed,
 )
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 DAY = [
     *BOOK,

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -33,14 +32,6 @@ class Venue:
         if self.node is not None:
             await self.node.stop()
             self.node = None
-
-
-async def until(check: Callable[[], Awaitable[bool]]) -> None:
-    """Poll until `check` returns True; the test's timeout limits the wait."""
-    while True:
-        if await check():
-            return
-        await asyncio.sleep(0.01)
 
 
 async def order_count(client: AsyncClient, *, live_only: bool = False) -> int:

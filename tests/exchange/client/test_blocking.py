@@ -12,6 +12,7 @@ import pytest
 
 from exchange.client import AsyncClient, Client, ClientError, UnavailableError, new_order
 from tests.exchange.client.conftest import Venue
+from tests.waiting import TIMEOUT_S
 
 
 def trade(endpoint: str) -> None:
@@ -94,7 +95,7 @@ async def test_close_unblocks_calls_in_other_threads(venue: Venue) -> None:
             client.submit_order("ABC", "buy", 1, "10")
             client.close()
             for thread in threads:
-                thread.join(5)
+                thread.join(TIMEOUT_S)
                 assert not thread.is_alive()
 
     await asyncio.to_thread(use)
@@ -113,9 +114,9 @@ async def test_closing_a_stream_unblocks_its_reader_thread(venue: Venue) -> None
 
             thread = threading.Thread(target=follow, daemon=True)
             thread.start()
-            assert told.wait(5)
+            assert told.wait(TIMEOUT_S)
             stream.close()
-            thread.join(5)
+            thread.join(TIMEOUT_S)
             assert not thread.is_alive()
 
     await asyncio.to_thread(use)

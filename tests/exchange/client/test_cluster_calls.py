@@ -8,10 +8,11 @@ import pytest
 
 from exchange.client import AsyncClient, OutcomeUnknownError, RefusedError
 from exchange.engine.build import build_engine
-from tests.exchange.client.conftest import Venue, until
+from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.exchange.gateway.test_cluster_servicer import TwinCluster
 from tests.exchange.gateway.venue import Venue as Gateway
+from tests.waiting import eventually
 
 
 async def test_cluster_operations_apply_and_record_their_reasons() -> None:
@@ -45,7 +46,7 @@ async def test_cluster_operation_with_unknown_outcome_is_not_retried() -> None:
             await client.status()
             proxy.loses_answers = True
             fencing = asyncio.create_task(client.fence_node("n2", reason="disk"))
-            await until(lambda: _true(bool(twin.reasons)))
+            await eventually(lambda: _true(bool(twin.reasons)))
             proxy.cut()
             with pytest.raises(OutcomeUnknownError, match="fence n2"):
                 await fencing

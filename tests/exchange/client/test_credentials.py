@@ -22,6 +22,7 @@ from exchange.client import (
 from exchange.client.errors import Fault
 from exchange.config.node_config import AuthConfig, NodeConfig, TlsConfig
 from exchange.node.composition import Node
+from tests.waiting import TIMEOUT_S
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 TOKENS = {"alice": "member", "ann": "operator"}
@@ -184,7 +185,7 @@ async def test_tls_connects_by_host_name(tls_node: Node, certificates: Path) -> 
 
 async def reason_of(endpoint: str, tls: Tls | None) -> str:
     """Return the connection error's text; it must be raised well before the client's timeout."""
-    async with AsyncClient(endpoint, tls=tls, timeout=60) as client, asyncio.timeout(20):
+    async with AsyncClient(endpoint, tls=tls, timeout=60) as client, asyncio.timeout(TIMEOUT_S):
         with pytest.raises(UnavailableError) as refused:
             await client.list_members()
     assert refused.value.reason == "NOT_REACHED"

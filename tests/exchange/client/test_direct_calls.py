@@ -17,7 +17,7 @@ from exchange.client import (
 from exchange.client.channel import blocking_channel
 from exchange.client.channel.blocking_channel import BlockingChannel
 from exchange.client.transport.caller import Caller
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 @pytest.mark.parametrize("closes", [False, True])

@@ -19,7 +19,7 @@ from exchange.client.transport.leader_watch import Takeover
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.health_service import HealthService
 from tests.exchange.client.lossy_proxy import LossyProxy
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 class Node:

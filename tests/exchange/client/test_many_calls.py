@@ -32,6 +32,7 @@ from exchange.client.orders import session as order_session
 from exchange.client.transport import caller
 from exchange.client.transport.caller import CALLS_AT_ONCE
 from exchange.client.transport.endpoints import ORDER_SERVICE
+from tests.waiting import TIMEOUT_S
 
 ANSWER = SubmitOrderResponse(reports=[ExecutionReport(order_id=1)]).SerializeToString()
 LOGON = LogonAck(session_id=1, commands_max=100, message_bytes_max=1 << 20, in_flight_max=400)
@@ -132,7 +133,7 @@ async def test_session_timeout_grows_for_a_slow_node() -> None:
         async with (
             client_of(Node(pause_s=1.0), 10, "127.0.0.1:1") as client,
             client.order_session() as session,
-            asyncio.timeout(20),
+            asyncio.timeout(TIMEOUT_S),
         ):
             results = await session.send([new_order("ABC", "buy", 1, "1.00")] * 3)
 

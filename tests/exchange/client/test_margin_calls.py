@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 
 import pytest
@@ -23,7 +22,7 @@ from exchange.client.messages import (
 from exchange.client.orders.terms import Terms
 from exchange.model.enums import OrderFlag, OrdStatus, Phase
 from exchange.rpc.catalogue import request_for
-from tests.exchange.client.conftest import until
+from tests.waiting import eventually
 
 S = 10**9
 
@@ -99,7 +98,7 @@ async def test_supplied_marks_trigger_stops_and_go_stale(ops, alice, bob):
     async def is_stale():
         return (await alice.marks(["ABC"])) == [Mark(symbol="ABC", current_mark="99")]
 
-    await until(is_stale)
+    await eventually(is_stale)
     assert "got 0s" in await refusal(ops.set_marks([Mark(symbol="ABC", mark_price="1")], 0))
     assert "-1 must be above 0" in await refusal(
         ops.set_marks([Mark(symbol="ABC", mark_price="-1")], S)
@@ -193,7 +192,7 @@ async def test_a_runaway_trip_reaches_its_member_and_the_operators(ops, alice, b
     async def is_alarmed():
         return "runaway trip for alice" in str(await ops.status())
 
-    await until(is_alarmed)
+    await eventually(is_alarmed)
 
 
 async def test_liquidation_notice_reports_the_equity(ops, alice, bob):
@@ -201,8 +200,7 @@ async def test_liquidation_notice_reports_the_equity(ops, alice, bob):
     await trade(alice, bob, 100, "100")
     await bob.submit_order("ABC", "buy", 100, "60")
     await ops.set_marks([Mark(symbol="ABC", mark_price="60")], 60 * S)
-    while not (notices := await alice.risk_notices()):  # noqa: ASYNC110 - the node's timer
-        await asyncio.sleep(0.05)
+    notices = await eventually(alice.risk_notices)
     assert (notices[-1].kind, notices[-1].symbol) == ("liquidation", "ABC")
     assert "equity of 1000 USD" in notices[-1].text
 

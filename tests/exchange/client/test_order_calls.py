@@ -20,8 +20,9 @@ from exchange.client import (
 )
 from exchange.model.enums import ExecType, OrdStatus
 from exchange.model.reject import RejectReason
-from tests.exchange.client.conftest import Venue, until
+from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
+from tests.waiting import eventually
 
 
 async def has_orders(client: AsyncClient) -> bool:
@@ -133,7 +134,7 @@ async def test_order_is_retried_after_a_lost_response(venue: Venue, proxy: Lossy
         proxy.loses_answers = True
         sending = asyncio.create_task(client.submit_order("ABC", "buy", 5, "99", cl_ord_id="a1"))
         async with AsyncClient(venue.endpoint, member="alice") as witness:
-            await until(lambda: has_orders(witness))
+            await eventually(lambda: has_orders(witness))
             proxy.cut()
             proxy.loses_answers = False
             outcome = await sending
@@ -164,7 +165,7 @@ async def test_admin_command_is_retried_after_a_lost_response(
         proxy.loses_answers = True
         sending = asyncio.create_task(client.create_member("carol"))
         async with AsyncClient(venue.endpoint) as witness:
-            await until(lambda: has_member(witness, "carol"))
+            await eventually(lambda: has_member(witness, "carol"))
         proxy.cut()
         proxy.loses_answers = False
 

@@ -30,9 +30,9 @@ from exchange.node.market import member_rates
 from exchange.rpc.access.key_auth import Delegation
 from exchange.rpc.access.principal import Principal
 from replication.local_log import LocalLog
-from tests.exchange.client.conftest import order_count, until
+from tests.exchange.client.conftest import order_count
 from tests.exchange.gateway import venue as gateway
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 ALICE, BOB = Principal(member="alice", address="10.0.0.1"), Principal(member="bob")
 
@@ -157,7 +157,7 @@ async def test_key_revocation_ends_only_that_keys_lanes(ops, alice):
     with pytest.raises(AuthenticationError):
         await keyed.send(order())
     assert (await ended).reason == "INVALID_TOKEN"
-    await until(lambda: has_no_live_orders(alice))
+    await eventually(lambda: has_no_live_orders(alice))
     assert (await post(other, order()))[0].reports[0].order_id
 
 
@@ -176,11 +176,11 @@ async def test_shared_sessions_preserve_order_and_end_independently(ops, alice, 
     assert (last[0].fault.reason, last[1].reports[0].canceled_qty) == ("INVALID_FIELD", 1)
     first.post([order()], results.extend)
     first.close()
-    await until(lambda: has_no_live_orders(alice))
+    await eventually(lambda: has_no_live_orders(alice))
     assert (await order_count(alice), await order_count(bob, live_only=True)) == (41, 1)
     await ops.close()
     assert (await killed).reason == "CLIENT_CLOSED"
-    await until(lambda: has_no_live_orders(bob))
+    await eventually(lambda: has_no_live_orders(bob))
 
 
 async def test_a_kill_switch_stops_one_session(ops):
@@ -209,7 +209,7 @@ async def test_a_command_whose_answer_is_lost_takes_effect_once(proxy, alice):
         await on_channel(client)
         proxy.loses_answers = True
         waiting = asyncio.create_task(client.send(order()))
-        await until(lambda: order_count(alice))
+        await eventually(lambda: order_count(alice))
         proxy.cut()
         proxy.loses_answers = False
         outcome = await waiting

@@ -19,8 +19,9 @@ from exchange.client import (
 )
 from exchange.client.messages import CommandResult, NewOrder
 from exchange.model.enums import ExecType
-from tests.exchange.client.conftest import Venue, order_count, until
+from tests.exchange.client.conftest import Venue, order_count
 from tests.exchange.client.lossy_proxy import LossyProxy
+from tests.waiting import TIMEOUT_S, eventually
 
 
 def orders(count: int, price: str = "50") -> list[NewOrder]:
@@ -133,14 +134,14 @@ async def test_a_session_with_cancel_on_disconnect_is_not_resumed(
         await session.send(orders(3))
         proxy.loses_answers = True
         lost = await session.post(orders(1))
-        await until(lambda: has(4))
+        await eventually(lambda: has(4))
         proxy.cut()
         proxy.loses_answers = False
         with pytest.raises(OutcomeUnknownError):
             await lost[0]
         with pytest.raises(UnavailableError):
             await session.send(orders(1))
-        await until(lambda: has(0, live_only=True))
+        await eventually(lambda: has(0, live_only=True))
 
 
 async def test_failed_reconnect_reports_all_unanswered_ids(venue: Venue, proxy: LossyProxy) -> None:
@@ -173,9 +174,9 @@ async def test_cancelled_session_exits_without_waiting(venue: Venue, proxy: Loss
 
     async with AsyncClient(proxy.endpoint, member="alice", timeout=60) as client:
         trading = asyncio.create_task(trade())
-        await until(lambda: asyncio.sleep(0, bool(waiting)))
+        await eventually(lambda: asyncio.sleep(0, bool(waiting)))
         trading.cancel()
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             with pytest.raises(asyncio.CancelledError):
                 await trading
 
@@ -185,7 +186,10 @@ async def test_cancelled_session_exits_without_waiting(venue: Venue, proxy: Loss
 
 async def test_cancelled_send_leaves_the_session_open(alice: AsyncClient) -> None:
     """A timeout around `send` ends neither the stream nor, with it, the orders of the session."""
-    async with asyncio.timeout(10), alice.order_session(cancel_on_disconnect=True) as session:
+    async with (
+        asyncio.timeout(TIMEOUT_S),
+        alice.order_session(cancel_on_disconnect=True) as session,
+    ):
         for _ in range(3):
             sending = asyncio.create_task(session.send(orders(2)))
             await asyncio.sleep(0)
@@ -197,7 +201,7 @@ async def test_cancelled_send_leaves_the_session_open(alice: AsyncClient) -> Non
 
 
 async def test_close_waits_for_abandoned_commands(alice: AsyncClient) -> None:
-    async with asyncio.timeout(10), alice.order_session() as session:
+    async with asyncio.timeout(TIMEOUT_S), alice.order_session() as session:
         for posted in [await session.post(orders(500)) for _ in range(4)]:
             posted[0].cancel()
 
@@ -217,9 +221,9 @@ async def test_client_close_fails_all_pending_calls(proxy: LossyProxy) -> None:
     ]
     ended = asyncio.gather(*waiting, return_exceptions=True)
     moved = proxy.moved
-    await until(lambda: asyncio.sleep(0, proxy.moved > moved))
+    await eventually(lambda: asyncio.sleep(0, proxy.moved > moved))
     await client.close()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(TIMEOUT_S):
         unknown = [type(error) for error in await ended]
         await session.close()
     assert unknown == [OutcomeUnknownError, OutcomeUnknownError, UnavailableError, UnavailableError]

@@ -22,6 +22,7 @@ from exchange.client.transport import endpoints
 from exchange.model.enums import Phase
 from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
+from tests.waiting import TIMEOUT_S
 
 COUNT = 300
 
@@ -73,7 +74,7 @@ async def test_stream_subscribes_on_context_entry(alice: AsyncClient) -> None:
     """An order sent between entering the stream and its first read must be reported."""
     async with alice.executions() as reports, alice.executions(1 << 40) as none:
         await alice.submit_order("ABC", "buy", 1, "10", cl_ord_id="a")
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             assert (await anext(reports)).cl_ord_id == "a"
         with pytest.raises(SeqNotAvailableError):
             await anext(none)
@@ -224,7 +225,7 @@ async def test_keepalive_detects_a_silent_connection(
         await anext(watching)  # grpc sends keepalive pings only while a call is open
         channel = client.line.channel
         proxy.freeze()
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT_S):
             await channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
         proxy.thaw()
         await watching.aclose()

@@ -29,8 +29,7 @@ from storage.memory_index import MemoryEventStore
 from tests.exchange.feeds.market_run import Entries, MarketRun, entries, memory_history, owners
 from tests.recorder import buy, sell
 from tests.strategies import wild_events
-
-WAIT_S = 10
+from tests.waiting import TIMEOUT_S, eventually
 
 
 @given(wild_events())
@@ -126,7 +125,7 @@ async def test_no_reader_waits_for_a_write_or_is_misled_by_it() -> None:
         def append(self, batches: Sequence[EventBatchRecord]) -> None:
             super().append(batches)
             is_written.set()
-            assert goes_on.wait(WAIT_S)
+            assert goes_on.wait(TIMEOUT_S)
             self.said = batches[-1].last_seq
 
     market = MarketRun()
@@ -135,7 +134,7 @@ async def test_no_reader_waits_for_a_write_or_is_misled_by_it() -> None:
     for batch in market.batches:
         history.on_batch(batch)
     write = asyncio.create_task(history.settle())
-    assert await asyncio.to_thread(is_written.wait, WAIT_S)
+    assert await asyncio.to_thread(is_written.wait, TIMEOUT_S)
     begins_at = market.batches[-1].head.first_seq
     assert history.batches_before(b"M", 1, begins_at + 1, 9) == [begins_at]
     assert history.member_batches(1, begins_at + 1, 9) == [begins_at]
@@ -153,7 +152,7 @@ async def test_a_reader_that_gives_up_loses_no_batch() -> None:
 
     class Slow(MemoryEventStore):
         def append(self, batches: Sequence[EventBatchRecord]) -> None:
-            assert goes_on.wait(WAIT_S)
+            assert goes_on.wait(TIMEOUT_S)
             super().append(batches)
 
     market = MarketRun()
@@ -209,9 +208,7 @@ async def test_many_waiting_bytes_are_written_without_waiting_for_the_period() -
         history.start()
         await asyncio.sleep(0)
         history.on_batch(market.batches[0])
-        async with asyncio.timeout(WAIT_S):
-            while not history.read_from(1):  # noqa: ASYNC110 - the writer's doing, not ours
-                await asyncio.sleep(0.001)
+        await eventually(lambda: history.read_from(1))
         await history.stop()
 
 
@@ -264,9 +261,7 @@ async def test_the_period_alone_writes_what_waits() -> None:
     with mock.patch.object(history_module, "SETTLE_PERIOD_S", 0.01):
         history.start()
         history.on_batch(market.batches[0])
-        async with asyncio.timeout(WAIT_S):
-            while not history.read_from(1):  # noqa: ASYNC110 - the writer's doing, not ours
-                await asyncio.sleep(0.001)
+        await eventually(lambda: history.read_from(1))
         await history.stop()
 
 

@@ -26,6 +26,7 @@ from exchange.rpc.access import callers
 from exchange.rpc.access.callers import QUERIES_AT_ONCE, Caller, Callers
 from exchange.rpc.access.principal import NOBODY, Principal
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, Venue, refused
+from tests.waiting import eventually
 
 LOGON = pb.OrderSessionRequest(logon=pb.Logon())
 
@@ -128,13 +129,15 @@ async def test_a_feed_has_so_many_readers_of_one_caller(
     for _ in range(3):
         await read(OPERATOR, member="m1")
     mine.pop().cancel()
-    async with asyncio.timeout(10):
-        while True:
-            try:
-                await read(M1)
-                break
-            except aio.AioRpcError:
-                await asyncio.sleep(0.01)
+
+    async def is_admitted() -> bool:
+        try:
+            await read(M1)
+        except aio.AioRpcError:
+            return False
+        return True
+
+    await eventually(is_admitted)
 
 
 @pytest.mark.slow
@@ -206,13 +209,9 @@ async def test_queries_of_one_member_wait_for_their_turn(
         many = [
             asyncio.ensure_future(venue.risk.GetPortfolio(request, metadata=M1)) for _ in "x" * 30
         ]
-        async with asyncio.timeout(10):
-            while running < QUERIES_AT_ONCE:  # noqa: ASYNC110 - the server's state
-                await asyncio.sleep(0.01)
+        await eventually(lambda: running >= QUERIES_AT_ONCE)
         other = asyncio.ensure_future(venue.risk.GetPortfolio(request, metadata=M2))
-        async with asyncio.timeout(10):
-            while running < QUERIES_AT_ONCE + 1:  # noqa: ASYNC110 - the server's state
-                await asyncio.sleep(0.01)
+        await eventually(lambda: running >= QUERIES_AT_ONCE + 1)
         may_end.set()
         await other
         assert len([answer.portfolios for answer in await asyncio.gather(*many)]) == 30

@@ -15,7 +15,7 @@ from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as orders
 from exchange.config import watched_files
 from tests.exchange.gateway.credential_desk import CredentialDesk
-from tests.exchange.gateway.venue import until
+from tests.waiting import eventually
 
 
 def _copy(source: Path, target: Path, *names: str) -> None:
@@ -103,7 +103,7 @@ async def test_a_certificate_that_is_valid_only_later_is_taken_over_then(
             shutil.copyfile(desk.pki / f"later.{kind}", desk.pki / f"n1.{kind}")
         assert "is not valid today" in desk.look()["api-certificate"]
 
-        await until(lambda: not desk.look()["api-certificate"])
+        await eventually(lambda: not desk.look()["api-certificate"])
         assert await asyncio.to_thread(desk.shown) != before
 
 

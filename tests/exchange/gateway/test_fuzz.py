@@ -25,6 +25,7 @@ from exchange.api.v1 import (
 from exchange.model.reject import RejectReason
 from exchange.rpc.translate.status import REASONS
 from tests.exchange.gateway.venue import M1, OPERATOR, Venue, refusal
+from tests.waiting import TIMEOUT_S
 
 MODULES: tuple[Any, ...] = (
     admin_service_pb2,
@@ -97,7 +98,7 @@ async def _try(venue: Venue, method: MethodDescriptor, raws: list[bytes], metada
     path = f"/{method.containing_service.full_name}/{method.name}"
     channel: Any = venue.channel  # without serializers it takes and gives bytes
     try:
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT_S):
             if not method.server_streaming:
                 await channel.unary_unary(path)(raws[0], metadata=metadata)
             elif not method.client_streaming:

@@ -14,7 +14,8 @@ from exchange.node.market.telemetry import CoreCollector
 from exchange.sequencer.latency import Histogram
 from tests.exchange.services.audit.rig import audit_records
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 async def test_the_bump_survives_a_restart_and_delays_every_path(tmp_path):

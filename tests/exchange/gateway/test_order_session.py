@@ -16,7 +16,8 @@ from exchange.errors import ExchangeError, NotServing, Overloaded
 from exchange.gateway.session import pending
 from exchange.rpc import server_options
 from tests.exchange.client.lossy_proxy import LossyProxy
-from tests.exchange.gateway.venue import M1, M2, OPERATOR, Venue, limit, refused, until
+from tests.exchange.gateway.venue import M1, M2, OPERATOR, Venue, limit, refused
+from tests.waiting import eventually
 
 
 async def _open(venue: Venue, metadata: Any = M1, **logon: Any) -> tuple[Any, pb.LogonAck]:
@@ -169,7 +170,7 @@ async def test_cancel_on_disconnect_cancels_what_this_session_entered(
         stream.cancel()
     else:
         await stream.done_writing()
-    await until(lambda: venue.core.statistics.open_orders == 1)
+    await eventually(lambda: venue.core.statistics.open_orders == 1)
 
     got = await venue.orders.GetOrder(pb.GetOrderRequest(cl_ord_id="o1"), metadata=M1)
     assert got.order.ord_status == common_pb2.ORD_STATUS_CANCELED
@@ -192,7 +193,7 @@ async def test_a_host_that_vanishes_ends_its_session(monkeypatch: pytest.MonkeyP
         await stream.write(pb.OrderSessionRequest(commands=_orders(0, 3)))
         await _results(stream, 3)
         proxy.freeze()
-        await until(lambda: venue.core.statistics.open_orders == 0)
+        await eventually(lambda: venue.core.statistics.open_orders == 0)
         stream.cancel()
 
 
@@ -221,8 +222,8 @@ async def test_the_end_of_a_session_waits_until_the_log_takes_it(
     with monkeypatch.context() as busy:
         busy.setattr(venue.history, "refuse_when_behind", refuse)
         stream.cancel()
-        await until(lambda: refusals > 150)
-    await until(lambda: venue.core.statistics.open_orders == 0)
+        await eventually(lambda: refusals > 150)
+    await eventually(lambda: venue.core.statistics.open_orders == 0)
 
 
 async def test_session_without_cancel_on_disconnect_leaves_its_orders(venue: Venue) -> None:
@@ -358,7 +359,7 @@ async def test_a_client_that_does_not_read_is_not_read_either(
         await stream.read()
         first, then = 2000, 100
         await stream.write(pb.OrderSessionRequest(commands=_orders(0, first)))
-        await until(lambda: venue.core.statistics.open_orders == first)
+        await eventually(lambda: venue.core.statistics.open_orders == first)
         for number in range(then):
             await stream.write(pb.OrderSessionRequest(commands=_orders(first + number, 1)))
             await venue.submit(f"x{number}", "buy", 1, 10, M2)

@@ -23,8 +23,9 @@ from exchange.node.market import perpetual_watch
 from tests.exchange.node.market.test_telemetry import scrape
 from tests.exchange.services.consolidator.rig import folder, quote, settings
 from tests.perpetual_rig import PERP, TIERS, list_perpetual, set_index, set_terms, trade
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 from tests.web_rig import Http, web_venue
 
 

@@ -21,7 +21,8 @@ from exchange.rpc.access.auth import CertificateAuthenticator
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.access.revocations import Revocations
 from tests.exchange.gateway.credential_desk import CredentialDesk
-from tests.exchange.gateway.venue import limit, refused, until
+from tests.exchange.gateway.venue import limit, refused
+from tests.waiting import eventually
 
 DAY = dt.timedelta(days=1)
 
@@ -98,13 +99,13 @@ async def test_who_does_not_read_is_cut_off_too(tmp_path: Path) -> None:
             ]
             await session.write(orders.OrderSessionRequest(commands=commands))
         desk.venue.orders = operator
-        await until(lambda: desk.venue.core.statistics.open_orders == 4 * 1000 + 1)
+        await eventually(lambda: desk.venue.core.statistics.open_orders == 4 * 1000 + 1)
         await asyncio.sleep(0.5)  # the answers fill what the client takes unread
 
         pki.revoke(desk.pki, "m1")
         desk.look()
 
-        await until(lambda: not desk.venue.core.statistics.open_orders)
+        await eventually(lambda: not desk.venue.core.statistics.open_orders)
         assert (await refused(session)).reason == "CERTIFICATE_REVOKED"
 
 

@@ -9,7 +9,8 @@ from exchange.api.v1.admin_service_pb2 import SetIndexRequest
 from exchange.errors import ClientFault
 from exchange.model.units import CASH_SCALE, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_amount, cash_bound, cash_text
-from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, refused, until
+from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, refused
+from tests.waiting import eventually
 
 
 @pytest.mark.parametrize(
@@ -215,7 +216,7 @@ async def test_an_emergency_close_cancels_and_dumps_the_state(venue: Venue) -> N
     assert answer.canceled_count == 1
     (report,) = await venue.submit("c", "buy", 10, 100)
     assert report.text
-    await until(lambda: bool(venue.snapshots))
+    await eventually(lambda: bool(venue.snapshots))
     assert venue.snapshots[0][0] >= answer.header.log_index
 
 

@@ -24,7 +24,8 @@ from exchange.config.node_config import LimitsConfig, NodeConfig
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.gateway.server import GatewayServer
 from exchange.node.cluster.arbiter_core import ArbiterCore
-from tests.exchange.gateway.venue import M1, Venue, limit, refused, until
+from tests.exchange.gateway.venue import M1, Venue, limit, refused
+from tests.waiting import eventually
 
 SERVICES = [
     "AdminService",
@@ -132,7 +133,7 @@ async def test_calls_are_counted_by_method_and_code(venue: Venue) -> None:
     await venue.submit("a1", "buy", 1, 10)
     await refused(venue.orders.GetOrder(orders.GetOrderRequest(order_id=9), metadata=M1))
     # A call ends after its answer was sent.
-    await until(lambda: b"NotFound" in generate_latest(venue.registry))
+    await eventually(lambda: b"NotFound" in generate_latest(venue.registry))
     text = generate_latest(venue.registry).decode()
 
     labels = 'grpc_method="{}",grpc_service="exchange.api.v1.OrderService",grpc_type="unary"'
@@ -219,4 +220,4 @@ async def test_abandoned_streams_leave_no_subscription(venue: Venue) -> None:
     assert venue.core.feeds.subscriber_count == 1
     stream.cancel()
 
-    await until(lambda: venue.core.feeds.subscriber_count == 0)
+    await eventually(lambda: venue.core.feeds.subscriber_count == 0)

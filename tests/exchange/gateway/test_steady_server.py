@@ -10,7 +10,8 @@ from grpc import aio
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.gateway import server
 from tests.exchange.gateway.raw_call import raw_call
-from tests.exchange.gateway.venue import Venue, until
+from tests.exchange.gateway.venue import Venue
+from tests.waiting import TIMEOUT_S, eventually
 
 NO_TEXT = b"/\xff/\xfe"
 UNIMPLEMENTED = b"grpc-status\x0212"
@@ -21,7 +22,7 @@ async def answer_to(venue: Venue, path: bytes) -> bytes:
     reader, writer = await asyncio.open_connection("127.0.0.1", venue.server.port)
     writer.write(raw_call(path))
     told = b""
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(TIMEOUT_S):
         while b"grpc-status" not in told and (more := await reader.read(1000)):
             told += more
     writer.close()
@@ -41,5 +42,5 @@ async def test_a_node_whose_server_ended_by_itself_stops(monkeypatch: pytest.Mon
     )
     async with Venue() as venue:
         await answer_to(venue, NO_TEXT)
-        await until(lambda: bool(venue.faults))
+        await eventually(lambda: bool(venue.faults))
         assert isinstance(venue.faults.pop(), UnicodeDecodeError)

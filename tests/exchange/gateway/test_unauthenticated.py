@@ -20,7 +20,8 @@ from exchange.gateway import admission
 from exchange.rpc.access import connection_shedding as crowd_module
 from exchange.rpc.access.connection_shedding import Crowd
 from exchange.rpc.access.unauthenticated import Strangers
-from tests.exchange.gateway.venue import Venue, refused, until
+from tests.exchange.gateway.venue import Venue, refused
+from tests.waiting import TIMEOUT_S, eventually
 
 PROOF = "the operator's"
 KNOWN = (("authorization", f"Bearer {PROOF}"),)
@@ -246,7 +247,7 @@ async def test_who_holds_many_streams_keeps_nobody_out(
             held = [health_pb2_grpc.HealthStub(channel).Watch(request) for _ in range(4)]
             for stream in held:
                 await stream.read()
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(TIMEOUT_S):
                 while True:
                     with suppress(aio.AioRpcError):  # while gRPC cancels those that are held
                         await health_pb2_grpc.HealthStub(venue.channel).Watch(request).read()
@@ -261,7 +262,7 @@ async def test_a_connection_on_which_too_many_wait_is_closed(tokens: AuthConfig)
     async with Venue(auth=tokens, limits=limits, stock=False) as venue:
         ask = pb.GetOrderRequest(order_id=1)
         calls = [asyncio.ensure_future(venue.orders.GetOrder(ask)) for _ in range(12)]
-        await until(lambda: sum(call.done() for call in calls) > 8)
+        await eventually(lambda: sum(call.done() for call in calls) > 8)
         codes = {call.exception().code() for call in calls if call.done()}
         assert StatusCode.UNAVAILABLE in codes
         await venue.cluster.GetStatus(cluster.GetStatusRequest(), metadata=KNOWN)

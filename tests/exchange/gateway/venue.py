@@ -7,7 +7,6 @@ instrument ABC (tick 0.01, lot 1) and its trading session are set up through the
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from types import TracebackType
 from typing import Any, NamedTuple, Self
 
@@ -46,6 +45,7 @@ from replication.local_log import LocalLog
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
 from storage.memory_index import MemoryEventStore
+from tests.waiting import TIMEOUT_S
 
 M1 = (("lockstep-member", "m1"),)
 M2 = (("lockstep-member", "m2"),)
@@ -265,7 +265,7 @@ async def drained(call: Any) -> tuple[list[Any], Refusal]:
     """The remaining messages of a stream and the refusal that it, or a unary call, ends with."""
     messages: list[Any] = []
     try:
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT_S):
             if hasattr(call, "read"):
                 while (message := await call.read()) is not aio.EOF:
                     messages.append(message)
@@ -274,10 +274,3 @@ async def drained(call: Any) -> tuple[list[Any], Refusal]:
     except aio.AioRpcError as error:
         return messages, refusal(error)
     raise AssertionError("the call was not refused")
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait until a condition holds that another task makes true."""
-    async with asyncio.timeout(10):
-        while not condition():  # noqa: ASYNC110 - the condition is the server's, not ours
-            await asyncio.sleep(0.005)

@@ -31,8 +31,9 @@ from exchange.rpc.ports import DigestResult
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DataDirectoryBusyError, ForeignDataError
 from storage.event_layout import EventBatchRecord
-from tests.node_rig import STOCK, running, send, trade, until
+from tests.node_rig import STOCK, running, send, trade
 from tests.recorder import buy, sell
+from tests.waiting import eventually
 
 
 def config(tmp_path: Path, **more: Any) -> NodeConfig:
@@ -184,7 +185,7 @@ async def test_a_node_whose_directory_is_gone_stops(tmp_path: Path) -> None:
     node = Node(config(tmp_path), on_fault=faults.append)
     await node.start()
     (tmp_path / "data").rename(tmp_path / "elsewhere")
-    await until(lambda: bool(faults))
+    await eventually(lambda: bool(faults))
     assert "it is gone" in str(faults[0])
     await node.stop()
 
@@ -387,9 +388,9 @@ async def test_the_disk_alarm_comes_and_goes_with_the_room(tmp_path: Path) -> No
         async with running(config(tmp_path)) as node:
             await send(node, *STOCK)
             free.return_value = reserve - 1
-            await until(lambda: node.core.alarms.texts != ())
+            await eventually(lambda: node.core.alarms.texts != ())
             with pytest.raises(Overloaded):
                 await trade(node)
             free.return_value = reserve
-            await until(lambda: node.core.alarms.texts == ())
+            await eventually(lambda: node.core.alarms.texts == ())
             await trade(node)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from pathlib import Path
 
@@ -11,6 +10,7 @@ import pytest
 from exchange.config.node_config import ChaosConfig, NodeConfig
 from exchange.sequencer.clock import SystemClock
 from tests.node_rig import STOCK, running, send
+from tests.waiting import eventually
 
 
 async def test_a_clock_that_was_set_back_is_an_alarm_while_time_stands_still(
@@ -22,19 +22,15 @@ async def test_a_clock_that_was_set_back_is_an_alarm_while_time_stands_still(
     config = NodeConfig(data_dir=str(tmp_path / "data"), listen="127.0.0.1:0", chaos=chaos)
     async with running(config) as node:
 
-        async def until(told: list[bool]) -> None:
-            async with asyncio.timeout(20):
-                while [  # noqa: ASYNC110 - nobody tells of alarms
-                    "time stands still at" in text for text in node.core.alarms.texts
-                ] != told:
-                    await asyncio.sleep(0.05)
+        def standstills() -> list[bool]:
+            return ["time stands still at" in text for text in node.core.alarms.texts]
 
         await send(node, *STOCK)
         (tmp_path / "new").write_text("-3600000000000", "ascii")
         (tmp_path / "new").replace(offset)  # the node never reads half of it
-        await until([True])
+        await eventually(lambda: standstills() == [True])
         offset.unlink()
-        await until([])
+        await eventually(lambda: standstills() == [])
 
 
 async def test_a_clock_that_was_set_is_an_alarm_and_the_market_goes_on(
@@ -48,8 +44,4 @@ async def test_a_clock_that_was_set_is_an_alarm_and_the_market_goes_on(
         step_ns = 3_600_000_000_000
         batch = (await send(node, *STOCK)).batch
         assert abs(batch.head.ts_ns - time.time_ns()) < 60_000_000_000
-        async with asyncio.timeout(20):
-            while not any(  # noqa: ASYNC110 - nobody tells of alarms
-                "clock was set by +3" in text for text in node.core.alarms.texts
-            ):
-                await asyncio.sleep(0.05)
+        await eventually(lambda: any("clock was set by +3" in t for t in node.core.alarms.texts))

@@ -12,7 +12,8 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from cli.security import pki
 from exchange.config.node_config import NodeConfig, TlsConfig
 from exchange.node.market import host as market_host
-from tests.node_rig import STOCK, running, send, until
+from tests.node_rig import STOCK, running, send
+from tests.waiting import eventually
 
 
 async def test_files_that_somebody_spoiled_do_not_end_a_node_whose_market_opens_again(
@@ -27,7 +28,7 @@ async def test_files_that_somebody_spoiled_do_not_end_a_node_whose_market_opens_
         async with running(settings) as node:
             (folder / "n1.key").write_text("nonsense")
             (folder / "crl.pem").write_text("nonsense")
-            await until(lambda: len(node.core.alarms.texts) == 2)
+            await eventually(lambda: len(node.core.alarms.texts) == 2)
             host = node._host  # noqa: SLF001 - a node that runs alone never does this
             assert host is not None
             await host.close()

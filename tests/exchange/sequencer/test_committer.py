@@ -34,8 +34,7 @@ from replication.local_log import LocalLog
 from storage.errors import DiskFaultError
 from storage.memory import MemoryJournal
 from tests.recorder import START_NS, Recorder, buy
-
-WAIT_S = 10.0
+from tests.waiting import TIMEOUT_S
 
 
 class HandClock:
@@ -108,7 +107,7 @@ class Rig:
         self.committer.submit(Submission(body, len(commands), _ignore, _ignore))
 
     def next(self) -> Applied:
-        return self.delivered.get(timeout=WAIT_S)
+        return self.delivered.get(timeout=TIMEOUT_S)
 
 
 def _ignore(_: Outcome | ExchangeError) -> None:
@@ -206,7 +205,7 @@ def test_a_query_never_sees_state_whose_events_were_not_handed_over() -> None:
 
     def deliver(_: Applied) -> None:
         delivering.set()
-        assert go_on.wait(WAIT_S)
+        assert go_on.wait(TIMEOUT_S)
 
     rig = Rig(deliver=deliver)
 
@@ -216,12 +215,12 @@ def test_a_query_never_sees_state_whose_events_were_not_handed_over() -> None:
 
     rig.committer.start()
     rig.submit(member(1))
-    assert delivering.wait(WAIT_S)
+    assert delivering.wait(TIMEOUT_S)
     asking = threading.Thread(target=ask)
     asking.start()
     assert not answered.wait(0.1)
     go_on.set()
-    asking.join(WAIT_S)
+    asking.join(TIMEOUT_S)
     assert seen == [1]
     rig.committer.stop()
 
@@ -233,13 +232,13 @@ def test_commands_arriving_during_a_write_are_batched_into_the_next_entry() -> N
     class SlowJournal(MemoryJournal):
         def append(self, entries: Sequence[tuple[int, bytes]], *, committed: int = 0) -> None:
             writing.set()
-            assert gate.wait(WAIT_S)
+            assert gate.wait(TIMEOUT_S)
             super().append(entries, committed=committed)
 
     rig = Rig(journal=SlowJournal())
     rig.committer.start()
     rig.submit(member(1))
-    assert writing.wait(WAIT_S)
+    assert writing.wait(TIMEOUT_S)
     for number in range(2, 12):
         rig.submit(member(number))
     gate.set()
@@ -313,7 +312,7 @@ def test_a_fault_is_reported_once_and_stops_the_committer(
     rig.next()
     rig.trail.clear()
     rig.submit(member(2))
-    assert isinstance(rig.faults.get(timeout=WAIT_S), fault)
+    assert isinstance(rig.faults.get(timeout=TIMEOUT_S), fault)
     with pytest.raises(NotServing):
         rig.submit(member(3))
     rig.committer.stop()
@@ -329,6 +328,6 @@ def test_a_fault_of_deliver_is_a_fault_of_the_node() -> None:
     rig = Rig(deliver=fail)
     rig.committer.start()
     rig.submit(member(1))
-    assert isinstance(rig.faults.get(timeout=WAIT_S), LookupError)
+    assert isinstance(rig.faults.get(timeout=TIMEOUT_S), LookupError)
     rig.committer.stop()
     assert rig.faults.empty()

@@ -16,8 +16,8 @@ from replication import log_view
 from storage.memory import MemoryJournal
 from tests.exchange.sequencer.test_committer import Rig, member
 from tests.exchange.sequencer.test_committer_window import Rig as WindowRig
+from tests.waiting import TIMEOUT_S, until
 
-WAIT_S = 10.0
 SUBMISSIONS = 200
 
 
@@ -30,7 +30,7 @@ class GatedEngine(ReferenceEngine):
 
     def apply(self, entry: bytes) -> bytes:
         self.began.set()
-        assert self.go_on.wait(WAIT_S)
+        assert self.go_on.wait(TIMEOUT_S)
         return super().apply(entry)
 
 
@@ -60,20 +60,12 @@ class UnsteadyJournal(MemoryJournal):
         super().append(entries, committed=committed)
 
 
-def until(is_so: object, *, what: str) -> None:
-    assert callable(is_so)
-    deadline = time.monotonic() + WAIT_S
-    while not is_so():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.002)
-
-
 def test_the_next_entry_is_written_while_the_one_before_is_applied() -> None:
     engine = GatedEngine()
     rig = Rig(engine=engine)
     rig.committer.start()
     rig.submit(member(1))
-    assert engine.began.wait(WAIT_S)
+    assert engine.began.wait(TIMEOUT_S)
     rig.submit(member(2))
     until(lambda: rig.journal.last_index == 2, what="the second entry is not written")
     rig.submit(member(3))
@@ -122,7 +114,7 @@ def test_a_change_of_role_waits_for_the_entry_that_is_being_applied() -> None:
 
     def gated(entry: bytes) -> bytes:
         applying.set()
-        assert go_on.wait(WAIT_S)
+        assert go_on.wait(TIMEOUT_S)
         return apply(entry)
 
     rig.engine.apply = gated  # type: ignore[method-assign]
@@ -130,15 +122,15 @@ def test_a_change_of_role_waits_for_the_entry_that_is_being_applied() -> None:
     rig.submit(1)
     rig.until_written(2)
     rig.log.commit(1)
-    assert applying.wait(WAIT_S)
+    assert applying.wait(TIMEOUT_S)
     rig.log.turn(log_view.STANDBY, 2, "n2")
     time.sleep(0.05)
     assert rig.views.empty()
     go_on.set()
-    assert rig.delivered.get(timeout=WAIT_S).draft.log_index == 1
-    lost, error = rig.abandoned.get(timeout=WAIT_S)
+    assert rig.delivered.get(timeout=TIMEOUT_S).draft.log_index == 1
+    lost, error = rig.abandoned.get(timeout=TIMEOUT_S)
     assert (len(lost), type(error)) == (1, OutcomeUnknown)
-    assert rig.views.get(timeout=WAIT_S).role == log_view.STANDBY
+    assert rig.views.get(timeout=TIMEOUT_S).role == log_view.STANDBY
     with pytest.raises(NotLeader, match="n2"):
         rig.submit(2)
     rig.committer.stop()

@@ -22,8 +22,7 @@ from exchange.sequencer.submission import Submission
 from replication import log_view
 from storage.memory import MemoryJournal
 from tests.recorder import START_NS
-
-WAIT_S = 10.0
+from tests.waiting import TIMEOUT_S, until
 
 
 class HeldLog(MemoryJournal):
@@ -56,7 +55,7 @@ class HeldLog(MemoryJournal):
     def append(self, entries: object, *, committed: int = 0) -> bool:  # type: ignore[override]
         if self.refuses:
             return False
-        assert self.flushes.wait(WAIT_S)
+        assert self.flushes.wait(TIMEOUT_S)
         super().append(entries)  # type: ignore[arg-type]
         return True
 
@@ -114,15 +113,10 @@ class Rig:
         self.committer.submit(_submission(CreateMember(f"m{number}", f"r{number}", "op")))
 
     def until_written(self, index: int) -> None:
-        deadline = threading.Event()
-        for _ in range(1000):
-            if self.log.last_index >= index:
-                return
-            deadline.wait(0.005)
-        raise AssertionError(f"the log ends at {self.log.last_index}, not at {index}")
+        until(lambda: self.log.last_index >= index, lambda: f"at {self.log.last_index} of {index}")
 
     def next_index(self) -> int:
-        applied = self.delivered.get(timeout=WAIT_S)
+        applied = self.delivered.get(timeout=TIMEOUT_S)
         self.committer.release(applied)
         return applied.draft.log_index
 
@@ -194,15 +188,15 @@ def test_a_replication_thread_does_not_block_on_an_engine_query(rig: Rig) -> Non
 
     def read(_: object) -> None:
         reading.set()
-        assert done.wait(WAIT_S)
+        assert done.wait(TIMEOUT_S)
 
     reader = threading.Thread(target=rig.committer.query, args=(read,))
     reader.start()
-    assert reading.wait(WAIT_S)
+    assert reading.wait(TIMEOUT_S)
     rig.log.commit(1, lends=True)  # returns although the reader has the engine
     assert rig.delivered.empty()
     done.set()
-    reader.join(WAIT_S)
+    reader.join(TIMEOUT_S)
     assert rig.next_index() == 1
 
 
@@ -212,7 +206,7 @@ def test_an_inline_apply_fault_stops_the_node_without_raising_in_the_caller(
     rig.until_written(1)
     monkeypatch.setattr(rig.engine, "apply", _raise)
     rig.log.commit(1, lends=True)
-    assert isinstance(rig.faults.get(timeout=WAIT_S), RuntimeError)
+    assert isinstance(rig.faults.get(timeout=TIMEOUT_S), RuntimeError)
     with pytest.raises(NotServing):
         rig.submit(1)
 
@@ -242,14 +236,14 @@ def test_a_deposed_primary_reports_entries_in_flight_as_outcome_unknown(rig: Rig
     rig.submit(1)
     rig.until_written(2)
     rig.log.turn(log_view.STANDBY, 5, "n2")
-    lost, error = rig.abandoned.get(timeout=WAIT_S)
+    lost, error = rig.abandoned.get(timeout=TIMEOUT_S)
     assert isinstance(error, OutcomeUnknown)
     assert len(lost) == 2
     assert rig.committer.pending_commands == 0
     with pytest.raises(NotLeader) as raised:
         rig.submit(2)
     assert (raised.value.leader_id, raised.value.epoch) == ("n2", 5)
-    assert rig.views.get(timeout=WAIT_S).role == log_view.STANDBY
+    assert rig.views.get(timeout=TIMEOUT_S).role == log_view.STANDBY
     rig.log.commit(2)  # the new primary commits them: applied here, with no caller to answer
     assert [rig.next_index(), rig.next_index()] == [1, 2]
 
@@ -260,7 +254,7 @@ def test_a_refused_append_fails_its_submission_with_not_leader(rig: Rig) -> None
     assert rig.next_index() == 1
     rig.log.refuses = True
     rig.submit(1)
-    dropped, error = rig.abandoned.get(timeout=WAIT_S)
+    dropped, error = rig.abandoned.get(timeout=TIMEOUT_S)
     assert len(dropped) == 1
     assert isinstance(error, NotLeader)
     rig.log.turn(log_view.STANDBY, 5, "n2")
@@ -271,7 +265,7 @@ def test_an_epoch_increase_within_a_leadership_keeps_entries_in_flight(rig: Rig)
     rig.submit(1)
     rig.until_written(2)
     rig.log.turn(log_view.PRIMARY, 5, "n1", since=4)
-    rig.views.get(timeout=WAIT_S)
+    rig.views.get(timeout=TIMEOUT_S)
     rig.submit(2)
     rig.until_written(3)
     rig.log.commit(3)
@@ -284,7 +278,7 @@ def test_losing_and_regaining_leadership_unnoticed_abandons_entries_in_flight(ri
     rig.submit(1)
     rig.until_written(2)
     rig.log.turn(log_view.PRIMARY, 9, "n1", since=9)
-    lost, error = rig.abandoned.get(timeout=WAIT_S)
+    lost, error = rig.abandoned.get(timeout=TIMEOUT_S)
     assert (len(lost), type(error)) == (2, OutcomeUnknown)
     rig.until_written(3)
     assert decode_entry_head(rig.log.read(3)).epoch == 9
@@ -331,7 +325,7 @@ def test_slow_subscribers_apply_backpressure_to_a_follower(
     for index in range(1, 9):
         rig.log.append([(index, encode_entry(index, 4, START_NS, 0, b""))])
     rig.log.commit(8)
-    held = [rig.delivered.get(timeout=WAIT_S) for _ in range(3)]
+    held = [rig.delivered.get(timeout=TIMEOUT_S) for _ in range(3)]
     threading.Event().wait(0.05)
     assert rig.delivered.empty()
     assert rig.engine.applied_index == 3
@@ -363,7 +357,7 @@ def test_stopping_gives_up_on_what_is_never_committed(
     rig.submit(1)
     rig.until_written(2)
     rig.committer.stop()
-    lost, error = rig.abandoned.get(timeout=WAIT_S)
+    lost, error = rig.abandoned.get(timeout=TIMEOUT_S)
     assert (len(lost), type(error)) == (2, OutcomeUnknown)
     with pytest.raises(NotServing, match="stopping"):
         rig.submit(2)

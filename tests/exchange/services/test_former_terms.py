@@ -19,7 +19,8 @@ from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.reporting.test_reports import ALICE, BOB
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 OLD_ISIN, NEW_ISIN = "US00180G2057", "US00180G3048"
 

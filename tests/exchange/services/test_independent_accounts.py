@@ -19,7 +19,8 @@ from exchange.client import new_order
 from exchange.model.identity import session_scope
 from exchange.services.audit.heads import KeyList, NotAuthentic
 from exchange.services.audit.proofs import verify
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 def reason(outcome):

@@ -18,8 +18,9 @@ from exchange.services.runtime.history.files import LocalFiles
 from tests.e2e.cluster_rig import clustered
 from tests.exchange.services.test_sharded import ABC, XYZ, both, trader
 from tests.exchange.services.web.test_binance import signed
-from tests.service_rig import Venue, eventually, refusal
+from tests.service_rig import Venue, refusal
 from tests.shard_rig import ShardedVenue
+from tests.waiting import eventually
 from tests.web_rig import _http, pick
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]

@@ -21,8 +21,9 @@ from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.clearing.rig import Desk, lines
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.surveillance.agents import alerts, play, stage
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 from tests.web_rig import _http
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]

@@ -19,7 +19,8 @@ from exchange.feeds import soupbintcp as soup
 from exchange.rpc import scrape
 from exchange.services.runtime.definition import load_service, service_names
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import TIMEOUT_S, Venue, eventually, refusal
+from tests.service_rig import Venue, refusal
+from tests.waiting import TIMEOUT_S, eventually
 
 UDP = {"itch", "itch-retransmit"}
 

@@ -15,7 +15,7 @@ from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.rpc.order_traces import TRACES_PER_S_MAX, OrderTraces
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import eventually
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 STAGES = ["queue", "log", "replicate", "match", "reply"]

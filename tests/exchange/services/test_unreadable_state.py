@@ -19,7 +19,8 @@ from exchange.services.runtime import Position, Service
 from exchange.services.runtime.history.tables import from_parquet, to_parquet
 from exchange.services.runtime.local_cache import open_cache
 from exchange.services.surveillance.cases import Case
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 NEWER = "has format version 7, but this release knows only version.* 1.*; run the release"
 

@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from cli.certify.run import certify
 from cli.exchange import main
 from tests.ouch_rig import Ouch, cancel, enter, frame, replace
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 class Member:

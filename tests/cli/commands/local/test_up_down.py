@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from exchange.client import AsyncClient
 from exchange.client.transport.caller import ATTEMPT_S
 from tests.cli.conftest import Exctl, Up, exchange
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 
 @pytest.fixture
@@ -74,8 +74,7 @@ def test_an_acknowledged_order_survives_kill_9(data: Path) -> None:
     submit = ("order", "submit", "--member", "alice", "--cl-ord-id", "a1", "ABC", "buy", "3", "99")
     entered = Exctl(first.endpoint).json(*submit)
     os.kill(first.pid, signal.SIGKILL)
-    while is_alive(first.pid):
-        time.sleep(0.01)
+    until(lambda: not is_alive(first.pid))
 
     shown = Exctl(up(data).endpoint).json("order", "show", "--member", "alice", "a1")
 
@@ -140,8 +139,7 @@ def test_down_heeds_the_lock_and_not_a_stale_file(data: Path) -> None:
     """A file of a killed exchange may name a pid that is somebody else's by now."""
     first = up(data)
     os.kill(first.pid, signal.SIGKILL)
-    while running(data):
-        time.sleep(0.01)
+    until(lambda: not running(data))
     bystander = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(60)"])
     try:
         told = {"endpoint": "127.0.0.1:1", "pid": bystander.pid}
@@ -206,9 +204,7 @@ def test_an_exchange_can_be_left_empty(data: Path) -> None:
 @pytest.mark.timeout(300)
 def test_the_demo_market_moves(data: Path) -> None:
     exctl = Exctl(up(data, "--demo", "--seed", "7").endpoint)
-    deadline = time.monotonic() + 60
-    while not exctl.json("trades", "BTC-USD")["trades"] and time.monotonic() < deadline:
-        time.sleep(0.2)
+    until(lambda: exctl.json("trades", "BTC-USD")["trades"], every=0.2)
     traders = {row["member"] for row in exctl.json("order", "list")["orders"]}
 
     assert exctl.json("trades", "BTC-USD")["trades"]

@@ -20,6 +20,7 @@ from exchange.rpc.ports import NodeStatus
 from tests.cli.conftest import run
 from tests.exchange.gateway.test_cluster_servicer import TwinCluster
 from tests.exchange.gateway.venue import Venue
+from tests.waiting import TIMEOUT_S
 
 GONE = "127.0.0.1:1"
 
@@ -62,7 +63,7 @@ class Running:
         self._ready = threading.Event()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()))
         self._thread.start()
-        assert self._ready.wait(20)
+        assert self._ready.wait(TIMEOUT_S)
 
     async def _serve(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -74,7 +75,7 @@ class Running:
 
     def stop(self) -> None:
         self._loop.call_soon_threadsafe(self._stop.set)
-        self._thread.join(20)
+        self._thread.join(TIMEOUT_S)
 
 
 @pytest.fixture

@@ -12,7 +12,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -33,6 +32,7 @@ if NATIVE not in BUILT_ENGINES:
 
 from exchange.engine.native.engine import NativeEngine
 from exchange.engine.native.forked_capture import ForkedCapture
+from tests.waiting import until
 
 
 class Busy:
@@ -205,10 +205,7 @@ def test_a_child_ends_when_its_node_is_killed(tmp_path: Path) -> None:
     status = Path(f"/proc/{child}/status")
     if status.exists():
         os.kill(child, signal.SIGCONT)
-    deadline = time.monotonic() + 20
-    while status.exists() and "zombie" not in status.read_text():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    until(lambda: not status.exists() or "zombie" in status.read_text())
 
 
 def test_few_orders_are_written_sooner_than_a_child_is_forked() -> None:

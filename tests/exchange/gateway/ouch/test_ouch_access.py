@@ -15,7 +15,7 @@ from exchange.gateway.ouch.logins import login_of
 from exchange.rpc.access.permissions import MEMBER_ROLES, STAFF_ROLES
 from tests.node_rig import running
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 async def test_only_traders_and_brokers_log_in(start):

@@ -15,7 +15,7 @@ from exchange.gateway.ouch import connection, open_orders, stream
 from exchange.model.event import Accepted
 from replication.local_log import LocalLog
 from tests.ouch_rig import cancel, decode, enter, frame, login, modify, replace
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 LOGOUT = frame(b"", b"O")
 

@@ -10,8 +10,9 @@ from exchange.feeds.directory import Directory
 from exchange.gateway.policies.approval_sentences import sentence
 from exchange.rpc.catalogue import all_rpcs, request_for
 from tests.exchange.services.audit.rig import exctl
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 @pytest.fixture

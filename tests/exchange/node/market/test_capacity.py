@@ -18,8 +18,9 @@ from exchange.model.retirement import IdWindow, SetIdWindow
 from exchange.node.market import capacity
 from exchange.node.market.memory_gate import SPARE_COMMANDS, MemoryGate
 from exchange.node.market.memory_limits import MemoryLimit
-from tests.node_rig import STOCK, running, send, until
+from tests.node_rig import STOCK, running, send
 from tests.recorder import cancel
+from tests.waiting import eventually
 
 
 async def test_alarms_come_before_refusals_and_both_end(tmp_path, monkeypatch):
@@ -31,15 +32,17 @@ async def test_alarms_come_before_refusals_and_both_end(tmp_path, monkeypatch):
     async with running(NodeConfig(data_dir=str(tmp_path), listen="127.0.0.1:0")) as node:
         core = node.core
         used = 81
-        await until(lambda: "80% of x (100 MiB)" in core.alarms.text_of("memory"))
+        await eventually(lambda: "80% of x (100 MiB)" in core.alarms.text_of("memory"))
         assert not core.memory.is_closed
         used = 91
-        await until(lambda: core.memory.is_closed and core.applied_index > 2)  # log time goes on
+        await eventually(
+            lambda: core.memory.is_closed and core.applied_index > 2
+        )  # log time goes on
         used = 70
-        await until(lambda: core.status()[0].healthy and not core.memory.is_closed)
+        await eventually(lambda: core.status()[0].healthy and not core.memory.is_closed)
         await send(node, *STOCK, SetIdWindow(IdWindow(10, 0, 1), "w", "op"))
         await send(node, *(cancel(1, "none", f"c{n}") for n in range(9)))
-        await until(lambda: "retry horizon" in core.alarms.text_of("tables"))
+        await eventually(lambda: "retry horizon" in core.alarms.text_of("tables"))
 
 
 def test_one_members_cancels_cannot_use_up_the_reserve_or_anothers_cancels():

@@ -37,7 +37,7 @@ from storage.memory import MemoryJournal
 from storage.memory_index import MemoryEventStore
 from tests.exchange.node.market.core_rig import Rig
 from tests.recorder import ABC, buy, cancel, sell
-from tests.service_rig import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 async def test_an_answer_is_durable_and_its_effect_is_in_every_view() -> None:
@@ -144,7 +144,7 @@ async def test_a_halt_is_taken_while_events_wait_for_a_slow_disk(
 
     class SlowStore(MemoryEventStore):
         def append(self, batches: Sequence[EventBatchRecord]) -> None:
-            assert gate.wait(20)
+            assert gate.wait(TIMEOUT_S)
             super().append(batches)
 
     monkeypatch.setattr(history, "BACKLOG_BYTES_MAX", 0)
@@ -241,9 +241,7 @@ async def test_a_snapshot_is_taken_by_itself_after_so_many_commands() -> None:
         await trade(rig, 2)
         assert rig.snapshots == []
         await trade_more(rig)
-        async with asyncio.timeout(10):
-            while not rig.snapshots:  # noqa: ASYNC110 - the core tells nobody
-                await asyncio.sleep(0.002)
+        await eventually(lambda: rig.snapshots)
     assert [index for index, _, _ in rig.snapshots] == [5]
 
 
@@ -254,9 +252,7 @@ async def test_a_trading_day_that_ends_leaves_a_snapshot() -> None:
         await trade(rig, 1)
         assert rig.snapshots == []
         await rig.send(CloseSession(0, "r9", "op"))
-        async with asyncio.timeout(10):
-            while not rig.snapshots:  # noqa: ASYNC110 - the core tells nobody
-                await asyncio.sleep(0.002)
+        await eventually(lambda: rig.snapshots)
     assert [index for index, _, _ in rig.snapshots] == [4]
 
 
@@ -304,9 +300,7 @@ async def test_a_feed_that_fails_is_a_fault_of_the_node_and_answers_nobody() -> 
         await rig.stock()
         with mock.patch.object(Directory, "on_batch", side_effect=LookupError("a feed")):
             unanswered = asyncio.create_task(rig.send(buy(1, "a", 10, 1000)))
-            async with asyncio.timeout(10):
-                while not rig.faults:  # noqa: ASYNC110 - the test's own list
-                    await asyncio.sleep(0.002)
+            await eventually(lambda: rig.faults)
         assert not unanswered.done()
         unanswered.cancel()
     assert [type(fault) for fault in rig.faults] == [LookupError]

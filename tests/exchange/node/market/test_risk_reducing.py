@@ -22,8 +22,9 @@ from tests.customer_rig import PASSWORD, enrolled
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.funding.rig import call, funded
 from tests.ouch_rig import Ouch, ouch_endpoint
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 FULL = "DISK_NEARLY_FULL"
 

@@ -18,6 +18,7 @@ from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import NotServing
 from tests.exchange.node.market.core_rig import Rig
 from tests.recorder import buy
+from tests.waiting import TIMEOUT_S, eventually
 
 
 class SlowCapture:
@@ -31,7 +32,7 @@ class SlowCapture:
         self._end = threading.Event()
 
     def wait(self) -> SnapshotBytes:
-        assert self._end.wait(20)
+        assert self._end.wait(TIMEOUT_S)
         if self.fate:
             raise CaptureLost(self.fate)
         return memoryview(self.payload)
@@ -62,9 +63,7 @@ class SlowEngine(ReferenceEngine):
 
     async def has_begun(self, number: int) -> SlowCapture:
         """The capture of that number, from 1, once it was begun."""
-        async with asyncio.timeout(20):
-            while len(self.begun) < number:  # noqa: ASYNC110 - the engine tells nobody
-                await asyncio.sleep(0.002)
+        await eventually(lambda: len(self.begun) >= number)
         return self.begun[number - 1]
 
 
@@ -134,9 +133,7 @@ async def test_no_market_is_held_for_a_snapshot_that_merely_fell_due() -> None:
         await rig.stock()
         await rig.send(buy(1, "a", 10, 900))
         (await engine.has_begun(1)).lose()
-        async with asyncio.timeout(10):
-            while not rig.core.alarms.text_of("snapshot"):  # noqa: ASYNC110 - it tells nobody
-                await asyncio.sleep(0.002)
+        await eventually(lambda: rig.core.alarms.text_of("snapshot"))
         assert "could not be taken during trading" in rig.core.alarms.text_of("snapshot")
         assert rig.snapshots == []
         asked = asyncio.create_task(rig.core.create_snapshot())
@@ -168,7 +165,7 @@ async def test_stopping_abandons_what_is_being_captured() -> None:
         asked = asyncio.create_task(rig.core.create_snapshot())
         waiting = asyncio.create_task(rig.core.digest())
         capture = await engine.has_begun(1)
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT_S):
             await rig.core.stop()
         for task in (asked, waiting):
             with pytest.raises(NotServing, match="stopping"):

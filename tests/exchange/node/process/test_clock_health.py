@@ -11,6 +11,7 @@ from exchange.config.node_config import ClockConfig, NodeConfig
 from exchange.node import build_node
 from exchange.node.process import clock_health
 from exchange.node.process.clock_health import ClockHealth, chrony_error_ns
+from tests.waiting import eventually
 
 
 def test_chronys_bound_adds_offset_half_the_delay_and_dispersion():
@@ -43,8 +44,8 @@ async def test_a_missing_daemon_is_unsynchronised_not_zero(tmp_path):
     await node.start()
     try:
         async with AsyncClient(node.endpoint) as client:
-            while not (own := (await client.status()).nodes[0]).alarms:  # noqa: ASYNC110
-                await asyncio.sleep(0.05)
+            await eventually(lambda: node.core.alarms.texts)
+            own = (await client.status()).nodes[0]
     finally:
         await node.stop()
 

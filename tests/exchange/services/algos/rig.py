@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2_grpc import AlgoServiceStub
 from exchange.client import new_id
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 class Algos:

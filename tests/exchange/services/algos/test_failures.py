@@ -14,7 +14,8 @@ from cli.local.demo_setup import set_up
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from tests.exchange.services.algos.rig import Algos, position, process, running_copies
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 

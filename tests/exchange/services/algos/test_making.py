@@ -18,7 +18,8 @@ from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.sim import Market
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index, set_terms, trade
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 S, CENT = 10**9, 10**7
 CONFIG = MakerConfig("mm1", "ABC", Decimal(10), Decimal(55), Decimal(100), stale_s=1)

@@ -26,7 +26,8 @@ from tests.exchange.services.algos.rig import Algos, position
 from tests.exchange.services.algos.test_failures import Relay
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import TIMEOUT_S, eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import TIMEOUT_S, eventually
 from tests.web_rig import web_venue
 
 

@@ -18,7 +18,8 @@ from tests.cli.conftest import Exctl
 from tests.exchange.services.algos.rig import Algos, position
 from tests.exchange.services.fix.dialogues import parent_orders, play
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 

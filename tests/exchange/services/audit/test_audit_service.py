@@ -17,7 +17,8 @@ from exchange.services.audit.blocks import Block
 from exchange.services.audit.search import KINDS, Search
 from exchange.services.runtime import access_events
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from exchange.client import AsyncClient, OutcomeUnknownError, UnavailableError
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.books import tables
 from tests.exchange.services.clearing.rig import Desk, january, open_desk, set_clock
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 async def fortnight(desk):

@@ -14,7 +14,8 @@ from exchange.client import ClientError, instrument
 from exchange.client.clearing_calls import Clearing
 from exchange.config.node_config import ChaosConfig
 from exchange.files.text import replace_text
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 
 def january(day, hour=15):

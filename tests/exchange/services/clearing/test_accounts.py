@@ -15,7 +15,8 @@ from aiosmtpd.smtp import SMTP
 from exchange.api.v1.risk_service_pb2 import FeeSchedule
 from exchange.services.runtime.webhooks import Signer
 from tests.exchange.services.clearing.rig import january, lines, open_desk
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import eventually
 
 
 async def test_fifo_lifo_and_specific_lots(desk):

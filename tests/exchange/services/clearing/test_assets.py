@@ -9,7 +9,8 @@ import pytest
 from exchange.client import instrument
 from exchange.model.enums import InstrumentStatus
 from tests.exchange.services.clearing.rig import Desk, january, lines, open_desk
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 async def test_a_dividend_goes_to_cum_buyers_and_is_owed_by_shorts(desk):

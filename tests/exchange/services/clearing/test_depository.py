@@ -6,7 +6,7 @@ from exchange.api.v1.clearing_service_pb2 import DepositoryAdvice
 from exchange.client import new_id
 from exchange.services.clearing.requests import NAMESPACE
 from tests.exchange.services.clearing.rig import confirmation
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 RPC = "SubmitDepositoryMessage"
 

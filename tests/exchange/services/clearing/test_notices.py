@@ -11,7 +11,7 @@ from aiohttp.test_utils import RawTestServer
 from aiosmtpd.smtp import SMTP, AuthResult
 
 from tests.exchange.services.clearing.rig import open_desk
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 PASSWORD = "Grüße-2030"
 

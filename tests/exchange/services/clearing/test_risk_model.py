@@ -13,7 +13,8 @@ from exchange.services.clearing.books.tables import NOTICES
 from exchange.services.clearing.notices import Couriers
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_recovery import lose_database
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import eventually
 
 
 async def account(desk, member, kind, cash):

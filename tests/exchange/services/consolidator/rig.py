@@ -11,7 +11,7 @@ import pytest
 from exchange.services.consolidator.config import FeedConfig
 from exchange.services.runtime.outside_venue import OutsideVenue
 from tests.conformance.judges import judge_python
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 def settings(*feeds, **index):

@@ -25,7 +25,8 @@ from tests.exchange.services.consolidator.rig import (
     quote,
     settings,
 )
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 @pytest.mark.slow

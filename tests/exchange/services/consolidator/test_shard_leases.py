@@ -6,8 +6,9 @@ import pytest
 
 from exchange.gateway.services import runtime_servicer
 from tests.exchange.services.consolidator.rig import folder, reaches, settings
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 @pytest.mark.slow

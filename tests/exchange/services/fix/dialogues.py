@@ -10,7 +10,7 @@ from exchange.client import instrument
 from exchange.client.messages import Mark, MatchingRules
 from exchange.fix.codec import FIX42, FIX44, FIXT11
 from exchange.model.identifiers import is_isin
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 BUY = "55=@|54=1|40=2"
 

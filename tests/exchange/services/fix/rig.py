@@ -13,7 +13,7 @@ from exchange.fix.codec import FIX42, FIX44, frame, timestamp, to_wire
 from exchange.fix.initiator import connect
 from exchange.fix.journal import MemoryJournal
 from exchange.fix.session import Session, SessionId
-from tests.service_rig import TIMEOUT_S, eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 def pairs(text):

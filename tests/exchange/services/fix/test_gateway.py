@@ -19,7 +19,8 @@ from exchange.client import PermissionDeniedError, new_order
 from exchange.fix import acceptor
 from tests.exchange.services.fix.dialogues import BUY, DIALOGUES, play
 from tests.exchange.services.fix.rig import Trader
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 ORDER = f"35=D|{BUY}|38=10|44=100|11="
 

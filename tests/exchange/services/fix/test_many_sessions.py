@@ -13,7 +13,7 @@ from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.member_reports import Feed
 from exchange.services.fix.gateway import Gateway
 from tests.exchange.services.fix.test_gateway import ORDER, trader, v  # noqa: F401 - a fixture
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 # ruff: noqa: F811 - the fixture
 

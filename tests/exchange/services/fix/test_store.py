@@ -12,7 +12,7 @@ import pytest
 from exchange.services.fix.store import CHECKPOINT_AFTER, MIGRATIONS, SessionStore, TakenOverError
 from exchange.services.runtime.store import Store
 from tests.conformance.postgres import postgres
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,8 @@ from aiohttp.test_utils import TestServer
 
 from exchange.rpc.catalogue import request_for
 from exchange.services.funding.schema import PAYMENTS
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 SECRET = "shared with the wallet only"
 ANN = {"member": "alice", "account": "ann"}

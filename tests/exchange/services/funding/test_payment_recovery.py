@@ -7,8 +7,9 @@ import shutil
 import pytest
 
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,8 @@ from exchange.services.identity.schema import TRANSFERS
 from tests.customer_rig import enrolled
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming, signed
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 

@@ -16,7 +16,8 @@ from exchange.services.runtime.history.files import LocalFiles, history_api
 from tests import flow_replay, real_flow
 from tests.exchange.services.history.expected_candles import aggregated, stored_candles
 from tests.node_rig import send
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 DIES_MID_FILE = """
 import os, signal

@@ -14,7 +14,8 @@ from exchange.services.identity.kyc.transfers import finding
 from exchange.services.runtime.webhooks import Signer
 from tests.conformance.postgres import postgres
 from tests.exchange.services.audit.rig import exctl
-from tests.service_rig import eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 SECRET = "the provider's secret"

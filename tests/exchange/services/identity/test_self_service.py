@@ -19,7 +19,8 @@ from exchange.services.identity.schema import LINKS
 from tests.customer_rig import PASSWORD, code_of, enrolled, mail_server
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index
-from tests.service_rig import TIMEOUT_S, eventually, refusal
+from tests.service_rig import refusal
+from tests.waiting import TIMEOUT_S, eventually
 from tests.web_rig import web_venue
 
 EMAIL, OTHER, NEW_PASSWORD = "first@example.test", "second@example.test", "another long password"
@@ -245,10 +246,13 @@ async def test_sign_up_is_off_and_webhooks_reach_no_private_address_by_default(t
         for host, status in (("127.0.0.1", 400), ("localhost", 200)):
             choice = {"webhookUrl": f"http://{host}:{server.port}/", "webhookTopics": ["security"]}
             await own.post("/me/notices", choice, status=status)
-        async with asyncio.timeout(TIMEOUT_S):
-            while not (await own.get("/me/notices"))["webhookProblem"]:
-                assert not calls
-                await asyncio.sleep(0.05)
+
+        async def has_problem():
+            problem = (await own.get("/me/notices"))["webhookProblem"]
+            assert problem or not calls
+            return problem
+
+        await eventually(has_problem, every=0.05)
 
 
 async def test_a_broker_opens_funds_and_limits_accounts_within_the_venues_limits(v):

@@ -16,8 +16,8 @@ from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest, SetKycSt
 from exchange.client.messages import Restriction
 from exchange.rpc.access.kyc_status import find_account
 from tests.customer_rig import enrolled
-from tests.service_rig import eventually
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 @pytest.mark.slow

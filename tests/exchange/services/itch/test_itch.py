@@ -15,7 +15,8 @@ from exchange.services.itch.mold import HEADER, Arbiter, Packet, join_messages
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.itch.recovery import Sources
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytest.importorskip("exchange.model.native._scan")
 

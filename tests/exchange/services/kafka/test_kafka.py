@@ -28,7 +28,8 @@ from exchange.services.kafka.checkpoint import Destination, starting_position
 from exchange.services.kafka.records import TOPICS
 from exchange.services.runtime import Position
 from tests.recorder import ABC, Recorder, buy, sell
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 MOCK = """
 import confluent_kafka, sys

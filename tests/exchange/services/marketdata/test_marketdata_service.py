@@ -13,7 +13,8 @@ from exchange.feeds.candles import bar_of
 from exchange.model.enums import BreakerScope, OrderFlag, Phase
 from exchange.model.event_scan import NATIVE_SCAN
 from exchange.services.marketdata import service
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 USD = 10**9
 

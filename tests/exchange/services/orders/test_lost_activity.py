@@ -13,8 +13,9 @@ from exchange.services.orders.config import Config
 from exchange.services.runtime.lookups import timestamp
 from tests.exchange.services.orders.test_order_commands import exctl, order
 from tests.exchange.services.orders.test_order_history import PX, trade
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 from tests.web_rig import pick, web_venue
 
 pytestmark = pytest.mark.slow

@@ -12,7 +12,8 @@ from tests.cli.conftest import run
 from tests.conformance.postgres import postgres
 from tests.exchange.services.algos.rig import process
 from tests.exchange.services.orders.test_order_history import follow_one_order, trade
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

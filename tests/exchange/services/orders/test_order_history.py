@@ -25,7 +25,8 @@ from exchange.services.orders.records import Record, decode, done, encode
 from exchange.services.runtime import order_history
 from exchange.services.runtime.lookups import timestamp
 from tests.exchange.services.web.test_binance import signed
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 from tests.web_rig import pick, web_venue
 
 PX = 10**9

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests import perpetual_rig
 from tests.perpetual_rig import PERP, set_terms
-from tests.service_rig import eventually
+from tests.waiting import eventually
 
 
 async def list_perpetual(admin, symbol=PERP, **terms):

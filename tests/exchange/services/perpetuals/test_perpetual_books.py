@@ -18,8 +18,9 @@ from exchange.services.clearing.notices import Couriers
 from tests.exchange.services.clearing.rig import january, open_desk
 from tests.exchange.services.perpetuals.rig import closed, fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 
 async def opened(desk, **terms):

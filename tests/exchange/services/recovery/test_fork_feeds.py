@@ -18,7 +18,8 @@ from exchange.services.runtime.checkpoint import read_checkpoint
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.kafka.test_kafka import consume, mock  # noqa: F401 - a fixture
 from tests.exchange.services.recovery.records import in_engine, notices, trades
-from tests.service_rig import TIMEOUT_S, eventually, venue
+from tests.service_rig import venue
+from tests.waiting import TIMEOUT_S, eventually
 from tests.web_rig import web_venue
 
 pytestmark = pytest.mark.slow

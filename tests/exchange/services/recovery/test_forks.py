@@ -22,7 +22,8 @@ from tests.exchange.services.recovery.records import (
     notices,
     trades,
 )
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 ALL = (*SOURCES, "surveillance", "identity", "algos", "orders")
 slow = pytest.mark.slow

@@ -15,7 +15,8 @@ from tests.exchange.services.recovery.records import (
     notices,
     trades,
 )
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 DERIVED = ("history", "clearing", "marketdata", "surveillance", "identity", "orders")

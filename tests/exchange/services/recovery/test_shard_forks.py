@@ -9,8 +9,8 @@ import pytest
 from exchange.client import HistoryDivergedError
 from exchange.services.runtime import Service
 from tests.exchange.services.recovery.records import trades
-from tests.service_rig import TIMEOUT_S, eventually
 from tests.shard_rig import sharded
+from tests.waiting import TIMEOUT_S, eventually
 from tests.web_rig import _http
 
 pytestmark = pytest.mark.slow

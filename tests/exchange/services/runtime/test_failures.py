@@ -25,7 +25,8 @@ from exchange.services.runtime.store_errors import CannotOpenStore
 from tests.conformance.postgres import postgres
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.runtime.test_runtime import create_tape, cross, idle
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 
 class Relay:

@@ -23,7 +23,8 @@ from exchange.services.runtime import Position, Principal, Service
 from exchange.services.runtime.lease import REFUSED_S
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.store import Store
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 TRADES = kinds_of(Trade)
 

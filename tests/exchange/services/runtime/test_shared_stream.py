@@ -9,7 +9,8 @@ import pytest
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of
 from exchange.services.runtime import Service, shared_stream
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 
 class Tap:

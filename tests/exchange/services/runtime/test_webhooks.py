@@ -11,7 +11,8 @@ from aiohttp import test_utils, web
 from exchange.errors import OperatorFault, Overloaded
 from exchange.services.runtime import Service, webhooks
 from exchange.services.runtime.webhooks import Webhooks, check_url
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 KEY = b"0123456789abcdef"
 

@@ -20,7 +20,8 @@ from exchange.client import instrument
 from exchange.model.enums import OrderFlag
 from exchange.services.surveillance.schema import INQUIRIES
 from exchange.services.surveillance.thresholds import PATTERNS
-from tests.service_rig import eventually, venue
+from tests.service_rig import venue
+from tests.waiting import eventually
 
 DAY_S = 86_400
 UNSCRIPTED = {"anomaly", "outlier", "funding_manipulation", "related_liquidation"}

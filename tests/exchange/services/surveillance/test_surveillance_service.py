@@ -16,7 +16,8 @@ from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.surveillance.agents import EPISODES, Episode, alerts, play, stage
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
+from tests.waiting import eventually
 
 
 @pytest.mark.slow

@@ -15,8 +15,8 @@ from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_MARK
 from exchange.services.web.binance.endpoints import ENDPOINTS
 from tests.binance_rig import ETH, ETH_PERP, Key, futures_venue
 from tests.perpetual_rig import list_perpetual, set_index, trade
-from tests.service_rig import TIMEOUT_S
 from tests.shard_rig import sharded
+from tests.waiting import TIMEOUT_S
 from tests.web_rig import pick
 
 

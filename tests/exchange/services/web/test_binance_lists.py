@@ -11,7 +11,7 @@ from exchange.services.web.binance import list_placement, orders
 from exchange.services.web.problems import Problem
 from tests.binance_rig import ETH, crypto_venue
 from tests.exchange.services.web.test_binance_orders import ENTRY, OCO
-from tests.service_rig import eventually
+from tests.waiting import eventually
 from tests.web_rig import pick
 
 OTO = ENTRY | {"pendingType": "LIMIT", "pendingPrice": 3060, "pendingTimeInForce": "GTC"}

@@ -7,7 +7,7 @@ from decimal import Decimal
 from exchange.client.messages import AccountLimits, MarginTerms, MemberLimits
 from exchange.services.web.binance import list_placement, orders
 from exchange.services.web.problems import Problem
-from tests.service_rig import eventually
+from tests.waiting import eventually
 from tests.web_rig import pick
 
 PATH = "/order-lists/bracket"

@@ -9,7 +9,7 @@ from exchange.client import kill_target
 from exchange.config.node_config import LimitsConfig
 from exchange.node.market import member_rates
 from exchange.services.web.market import order_entry
-from tests.service_rig import eventually
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 
