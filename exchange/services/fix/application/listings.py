@@ -42,6 +42,8 @@ _PUT_OR_CALL: dict[int, str] = {OptionType.PUT: "0", OptionType.CALL: "1"}
 _STYLES: dict[int, str] = {ExerciseStyle.EUROPEAN: "0", ExerciseStyle.AMERICAN: "1"}
 _SHARE_CLASSES = frozenset({"PS", "WAR", "EP", "RW"})
 """SecurityTypes and CFI prefixes that a listing of the equity class may or may not be."""
+_COMMON_STOCK = frozenset({(167, "CS"), (460, "5"), (461, "ES")})
+"""What systems built for shares also send for a coin, for which FIX 4 has no SecurityType."""
 _FIFTH_LETTER = re.compile("[A-Z]{4}[MNOPW]")
 """Nasdaq marks a preferred share or a warrant with a fifth letter instead of a suffix."""
 
@@ -328,12 +330,15 @@ def _ids(block: Block) -> list[tuple[int, str, str]]:
     return found
 
 
-def _is_of_kind(instrument: Instrument, tag: int, text: str, *, has_class: bool) -> bool:
+def _is_of_kind(instrument: Instrument, tag: int, text: str, *, has_class: bool) -> bool | None:
     kind = KINDS[instrument.asset_class]
+    is_cfi = tag == 461
+    code = text[:2] if is_cfi else text
+    if instrument.asset_class == AssetClass.CRYPTO and (tag, code) in _COMMON_STOCK:
+        return None
     if tag == 460:  # Product; a derivative has its underlying's
         return not kind.products or text in kind.products
-    is_cfi = tag == 461
-    if (text[:2] if is_cfi else text) in _SHARE_CLASSES:
+    if code in _SHARE_CLASSES:
         return instrument.asset_class == AssetClass.EQUITY and has_class
     if not is_cfi:
         return text in {"NONE", "?", *kind.security_types}
