@@ -68,5 +68,21 @@ class Code(click.ParamType[str]):
         return str(value).strip().upper()
 
 
+class Edition(click.ParamType[str]):
+    """The name of an edition."""
+
+    name = "edition"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        """Its usual spelling, or a usage error that lists the known ones."""
+        from exchange.model.editions import parse_edition
+
+        try:
+            return parse_edition(value)
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
+
+
+EDITION = Edition()
 NUMBER = Number()
 CODE = Code()

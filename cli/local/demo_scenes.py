@@ -9,7 +9,7 @@ from typing import Any
 from cli.local.demo_derivatives import list_derivatives, mid_month
 from cli.local.demo_market import log
 from cli.local.demo_perpetual import list_perpetual
-from cli.local.demo_venue import TAKERS
+from cli.local.demo_venue import ROBOT_FUNDS, TAKERS, fund
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import rules_of
 from exchange.model.rules_version import RULES_10
@@ -116,6 +116,7 @@ async def _payments(client: AsyncClient) -> None:
 async def _case(client: AsyncClient) -> None:
     """A member trades with itself until surveillance notices."""
     await client.create_member(SUSPECT)
+    await fund(client, SUSPECT, [await client.get_instrument("RST")], ROBOT_FUNDS)
     async with (
         AsyncClient(client.endpoints, member=SUSPECT, timeout=60) as suspect,
         asyncio.timeout(ALERT_S),

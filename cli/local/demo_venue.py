@@ -68,17 +68,26 @@ async def furnish(client: AsyncClient) -> list[Instrument]:
     for member in (*MEMBERS, *TAKERS):
         if member not in names:
             await client.create_member(member)
-    await asyncio.gather(*(_fund(client, member, instruments) for member in (*MEMBERS, *TAKERS)))
+    await asyncio.gather(
+        *(_open_account(client, member, instruments) for member in (*MEMBERS, *TAKERS))
+    )
     return instruments
 
 
-async def _fund(client: AsyncClient, member: str, instruments: list[Instrument]) -> None:
-    """Make a funded cash account of an unchecked one. The request ids make a rerun harmless."""
+async def _open_account(client: AsyncClient, member: str, instruments: list[Instrument]) -> None:
+    """Make a funded cash account of an unchecked or empty one."""
     portfolio = (await client.portfolios(member))[0]
-    if portfolio.limits.account_type:
+    if portfolio.limits.account_type and portfolio.balances:
         return
-    owner = member, portfolio.account
-    scale = ROBOT_FUNDS if member in MAKERS + TAKERS else 1
+    await fund(client, member, instruments, ROBOT_FUNDS if member in MAKERS + TAKERS else 1)
+    if not portfolio.limits.account_type:
+        portfolio.limits.MergeFrom(AccountLimits(account_type="ACCOUNT_TYPE_CASH"))
+        await client.set_account_limits(member, portfolio.account, portfolio.limits)
+
+
+async def fund(client: AsyncClient, member: str, instruments: list[Instrument], scale: int) -> None:
+    """Give a member cash, coins and shares. The request ids make a rerun harmless."""
+    owner = member, member
     for shard in (await client.shard_clients()).values():
         for asset, amount in DEPOSITS.items():
             key = f"demo-{member}-{asset}"
@@ -96,5 +105,3 @@ async def _fund(client: AsyncClient, member: str, instruments: list[Instrument])
                 reason=REASON,
                 request_id=f"demo-{member}-{row.symbol}",
             )
-    portfolio.limits.MergeFrom(AccountLimits(account_type="ACCOUNT_TYPE_CASH"))
-    await client.set_account_limits(*owner, portfolio.limits)

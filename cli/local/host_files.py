@@ -43,6 +43,7 @@ def write_cluster(
     venue: Path | None = None,
     *,
     metrics_port: int | None = None,
+    edition: str | None = None,
 ) -> None:
     """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
 
@@ -75,7 +76,7 @@ def write_cluster(
             if node.kind != "arbiter":
                 replace_text(folder / SECRETS_KEY_FILE, secrets_key)
             (folder / "node.toml").write_text(
-                _node_toml(node, nodes, cluster_id, metrics_port), "utf-8"
+                _node_toml(node, nodes, cluster_id, metrics_port, edition), "utf-8"
             )
             load_config(folder / "node.toml")
         directory.mkdir(exist_ok=True)
@@ -105,7 +106,11 @@ def _issue_in_copy(authority: Path, copy: Path, names: list[str], addresses: lis
 
 
 def _node_toml(
-    node: ClusterNode, nodes: Sequence[ClusterNode], cluster_id: str, metrics_port: int | None
+    node: ClusterNode,
+    nodes: Sequence[ClusterNode],
+    cluster_id: str,
+    metrics_port: int | None,
+    edition: str | None,
 ) -> str:
     cert, key = f"{node.name}.pem", f"{node.name}.key"
     metrics = {}
@@ -120,6 +125,7 @@ def _node_toml(
             "data_dir": "data",
             "listen": _listen(node.api),
             **metrics,
+            **({"edition": edition} if edition else {}),
             "tls": {
                 "certificate_file": cert,
                 "key_file": key,

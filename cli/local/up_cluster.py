@@ -28,9 +28,9 @@ from cli.local.cluster_files import (
     lay_out,
     read_nodes,
 )
-from cli.local.demo_settings import DEMO_OUCH
 from cli.local.detached import PATIENCE_S, environment, move_in
 from cli.local.local_auth import invite_first_admin, local_token
+from cli.local.local_edition import not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
@@ -66,6 +66,7 @@ def run_cluster(
     with_services: bool = False,
     paper: PaperVenue | None = None,
     serve: Sequence[str] = SERVE,
+    edition: str | None = None,
 ) -> int:
     """Run the cluster of `data` until SIGINT or SIGTERM; the exit status.
 
@@ -78,13 +79,13 @@ def run_cluster(
         with_services: also run the default services.
         paper: fills the books.
         serve: the command that runs a node.
+        edition: for a venue that names none.
     """
     from exchange.errors import OperatorFault
 
     set_up_logging(log)
-    tables = None if demo_seed is None else {"ouch": DEMO_OUCH}
     try:
-        nodes = read_nodes(data) if is_cluster(data) else lay_out(data, port, tables=tables)
+        nodes = read_nodes(data) if is_cluster(data) else lay_out(data, port)
         lock = DirectoryLock.acquire(data)
         try:
             check_start(data, [node for node in nodes if running(node.data) is None])
@@ -111,6 +112,7 @@ def run_cluster(
                 demo_seed,
                 bare=bare,
                 paper=paper,
+                edition=edition,
             )
         )
     finally:
@@ -132,6 +134,7 @@ async def _watch(
     *,
     bare: bool,
     paper: PaperVenue | None = None,
+    edition: str | None = None,
 ) -> int:
     stopping = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -139,7 +142,8 @@ async def _watch(
         loop.add_signal_handler(number, stopping.set)
     supervisor.start()
     ready = loop.create_task(
-        _make_ready(data, supervisor, services, demo_seed, bare=bare, paper=paper), name="up"
+        _make_ready(data, supervisor, services, demo_seed, bare=bare, paper=paper, edition=edition),
+        name="up",
     )
     code = exit_codes.OK
     try:
@@ -251,6 +255,7 @@ async def _make_ready(
     *,
     bare: bool,
     paper: PaperVenue | None = None,
+    edition: str | None = None,
 ) -> None:
     nodes = [one.node for one in supervisor.watched]
     endpoints = ",".join(node.api for node in nodes)
@@ -266,7 +271,12 @@ async def _make_ready(
         )
     if paper:
         await paper.set_up(data, endpoints)
+    if pause:
+        notice = not_settled(edition, "the cluster takes no commands yet")
+    else:
+        notice = await settle_edition(endpoints, edition, token)
     await services.start(endpoints)
+    services.announce([notice])
     if not pause:
         services.announce(await invite_first_admin(data, endpoints))
     write_endpoint(data, endpoints)

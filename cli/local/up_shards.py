@@ -14,6 +14,7 @@ import click
 from cli.framework import exit_codes
 from cli.local.cluster_files import PortTaken
 from cli.local.detached import environment, move_in
+from cli.local.local_edition import not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.service_process import ServiceProcess, services_notice
 from cli.local.shard_files import (
@@ -63,6 +64,7 @@ def run_shards(
     bare: bool,
     log: Path | None,
     with_services: bool = False,
+    edition: str | None = None,
 ) -> int:
     """Run the shards of `data` until SIGINT or SIGTERM; the exit status. See `run_cluster`."""
     set_up_logging(log)
@@ -76,7 +78,7 @@ def run_shards(
     move_in(log, data)
     venue = LocalVenue(data, with_services=with_services, demo=demo_seed is not None)
     try:
-        return asyncio.run(venue.run(demo_seed, bare=bare))
+        return asyncio.run(venue.run(demo_seed, bare=bare, edition=edition))
     finally:
         forget_endpoint(data)
         lock.release()
@@ -98,13 +100,13 @@ class LocalVenue:
         self._supervisor.watched += self._shards
         self._alarms: dict[str, str] = {}
 
-    async def run(self, demo_seed: int | None, *, bare: bool) -> int:
+    async def run(self, demo_seed: int | None, *, bare: bool, edition: str | None = None) -> int:
         """Serve until a signal; the exit status."""
         stopping, loop = asyncio.Event(), asyncio.get_running_loop()
         for number in (signal.SIGINT, signal.SIGTERM):
             loop.add_signal_handler(number, stopping.set)
         self._supervisor.start()
-        serving = loop.create_task(self._serve(demo_seed, bare=bare), name="up")
+        serving = loop.create_task(self._serve(demo_seed, edition, bare=bare), name="up")
         try:
             while not stopping.is_set() and not serving.done():
                 self._supervisor.poll()
@@ -120,7 +122,7 @@ class LocalVenue:
             click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
         return exit_codes.OK if stopping.is_set() and not left else exit_codes.REFUSED
 
-    async def _serve(self, demo_seed: int | None, *, bare: bool) -> None:
+    async def _serve(self, demo_seed: int | None, edition: str | None, *, bare: bool) -> None:
         """Returns only if the venue cannot start."""
         from exchange.client import AsyncClient, ClientError
         from exchange.services.mirror.copier import run_mirror
@@ -164,7 +166,7 @@ class LocalVenue:
             try:
                 if has_moved:  # services read the directory from their own shard
                     await client.await_copies(up)
-                await self._announce(known, stopped, demo_seed, bare=bare)
+                await self._announce(known, stopped, demo_seed, edition, bare=bare)
                 await mirror
             finally:
                 mirror.cancel()
@@ -172,17 +174,28 @@ class LocalVenue:
                 await asyncio.wait([mirror, courier])
 
     async def _announce(
-        self, shards: dict[str, str], stopped: list[str], demo_seed: int | None, *, bare: bool
+        self,
+        shards: dict[str, str],
+        stopped: list[str],
+        demo_seed: int | None,
+        edition: str | None,
+        *,
+        bare: bool,
     ) -> None:
         data, everywhere = self._data, ",".join(shards.values())
         if not stopped:
             await give_demo(everywhere, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S)
+        if (home := self._shards[0].shard.name) in stopped:
+            notice = not_settled(edition, f"the home shard {home} is not running")
+        else:
+            notice = await settle_edition(shards[home], edition)
         await asyncio.gather(
             *(
                 each.start(endpoints, wait=name not in stopped)
                 for each, (name, endpoints) in zip(self._services, shards.items(), strict=True)
             )
         )
+        self._services[0].announce([notice])
         write_endpoint(data, everywhere, shards=shards)
         click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
         for one in self._shards:

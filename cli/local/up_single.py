@@ -16,6 +16,7 @@ import click
 from cli.framework.logs import start_logging
 from cli.local.detached import environment, move_in
 from cli.local.local_auth import TOKENS_FILE, has_auth, invite_first_admin, local_token, token_path
+from cli.local.local_edition import settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoint
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
@@ -33,6 +34,7 @@ def run_single(
     log: Path | None,
     with_services: bool = False,
     paper: PaperVenue | None = None,
+    edition: str | None = None,
 ) -> int:
     """Serve until SIGINT or SIGTERM; the exit status.
 
@@ -44,6 +46,7 @@ def run_single(
         log: where the output goes, of a start in the background.
         with_services: also run the default services.
         paper: fills the books.
+        edition: for a venue that names none.
     """
     from exchange.config.node_config import AuthConfig, NodeConfig, OuchConfig
     from exchange.node.composition import serve
@@ -61,13 +64,20 @@ def run_single(
     def on_started(node: AnyNode) -> None:
         move_in(log, data)
         ready = _make_ready(
-            data, node.endpoint, services, demo_seed=demo_seed, bare=bare, paper=paper
+            data,
+            node.endpoint,
+            services,
+            demo_seed=demo_seed,
+            bare=bare,
+            paper=paper,
+            edition=edition,
         )
         tasks.append(asyncio.get_running_loop().create_task(ready, name="up"))
         tasks[0].add_done_callback(tell_failure)
 
-    is_demo = demo_seed is not None
-    ouch = OuchConfig("auto", strict=is_demo, day_events=is_demo)
+    # A demo of release 0.3.0 has no edition, and no node.toml that would keep these on.
+    kept = True if demo_seed is not None and edition is None else None
+    ouch = OuchConfig("auto", strict=kept, day_events=kept)
     auth = AuthConfig("token", str(data / TOKENS_FILE)) if has_auth(data) else AuthConfig()
     code = serve(
         NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}", ouch=ouch, auth=auth),
@@ -87,12 +97,14 @@ async def _make_ready(
     demo_seed: int | None,
     bare: bool,
     paper: PaperVenue | None = None,
+    edition: str | None = None,
 ) -> None:
     await give_demo(endpoint, bare=bare, full=demo_seed is not None, token=local_token(data))
     if paper:
         await paper.set_up(data, endpoint)
+    notice = await settle_edition(endpoint, edition, local_token(data))
     await services.start(endpoint)
-    services.announce(await invite_first_admin(data, endpoint))
+    services.announce([notice, *await invite_first_admin(data, endpoint)])
     write_endpoint(data, endpoint)
     click.echo(
         f"the exchange serves gRPC at {endpoint} (data {data}, pid {os.getpid()})\n"

@@ -26,6 +26,7 @@ from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
+from exchange.model.editions import default_of, keys_of_table, parse_edition
 
 MEMBER_RATE = 10_000
 """Far above what members need, and an hour of it still fits into the memory of a node."""
@@ -198,15 +199,25 @@ class OuchConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         inline_commit: an idle single node writes and matches on the thread that read the order.
         connections: maximum number of sessions; as many again may be waiting to log in.
         strict: reject a request with a field that cannot be applied, instead of ignoring it.
-        day_events: send System Events. This and `strict` apply from a login's next session.
+        day_events: send System Events. This and `strict` apply from a login's next session, and
+            follow the venue's edition if they are not set.
     """
 
     listen: str = ""
     cancel_on_disconnect: bool = True
     inline_commit: bool = True
     connections: Positive = 256
-    strict: bool = False
-    day_events: bool = False
+    strict: bool | None = None
+    day_events: bool | None = None
+
+    def overrides(self) -> dict[str, bool]:
+        """The settings of an edition that are set here."""
+        values = {key: getattr(self, name) for name, key in keys_of_table("ouch").items()}
+        return {key: value for key, value in values.items() if value is not None}
+
+    def is_on(self, key: str, edition: str) -> bool:
+        """Such a setting, or else the edition's default."""
+        return bool(self.overrides().get(key, default_of(edition, key)))
 
 
 class CpuConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -262,6 +273,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         metrics_listen: HOST:PORT of /metrics and /healthz; "" = none. Beyond loopback it needs
             `tls.client_ca_file`.
         expected_services: services to report as absent while no process runs them.
+        edition: that of a new venue, such as "0.4". A venue that has a log keeps its own.
         cluster: the cluster's nodes. Without it the node runs alone, as with `--single`.
     """
 
@@ -289,6 +301,14 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cpu: CpuConfig = CpuConfig()
     tracing: TracingConfig = TracingConfig()
     expected_services: tuple[str, ...] = ()
+    edition: str | float = ""
+
+    def first_edition(self) -> str:
+        """`edition` in its usual spelling. Raises OperatorFault for an unknown one."""
+        try:
+            return "" if self.edition == "" else parse_edition(self.edition)
+        except ValueError as error:
+            raise OperatorFault(f"edition: {error}") from None
 
     def listen_address(self) -> tuple[str, int]:
         """Host and port of the API. Raises OperatorFault if `listen` is not HOST:PORT."""
@@ -363,6 +383,7 @@ def check_config(config: NodeConfig) -> None:
     if not config.data_dir:
         raise OperatorFault('data_dir = "" names no directory; give the path of one')
     config.listen_address()
+    config.first_edition()
     check_metrics_listen(config.metrics_listen, config.tls)
     check_tracing(config.tracing)
     tls = config.tls

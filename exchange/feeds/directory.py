@@ -14,6 +14,7 @@ from exchange.feeds.instrument_versions import InstrumentVersions
 from exchange.feeds.records import Record, Records
 from exchange.feeds.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batch import EventBatch
+from exchange.model.editions import EDITIONS, NEWEST_EDITION, implied_edition
 from exchange.model.enums import AssetClass, KillScope, Phase
 from exchange.model.event import (
     AccountChanged,
@@ -33,8 +34,10 @@ from exchange.model.risk_event import (
     MemberLimitsChanged,
     RestrictionChanged,
 )
+from exchange.model.rules_version import NEWEST_RULES, RulesActivated
 from exchange.model.runaway import RunawayLimitsChanged
 from exchange.model.shards import SELF, SHARED_NAMESPACES
+from exchange.model.venue_settings import EDITION, POLICIES
 
 _RISK_SETTINGS = (
     AccountLimitsChanged,
@@ -51,6 +54,7 @@ DIRECTORY_KINDS = kinds_of(
     PhaseChanged,
     KillSwitchChanged,
     PerpetualChanged,
+    RulesActivated,
     *_RISK_SETTINGS,
 )
 
@@ -62,6 +66,7 @@ class Directory:
         self.records = Records()
         self.shards = ShardMap(self.records)
         self.versions = InstrumentVersions()
+        self.rules_version = NEWEST_RULES
         self.has_scaled = False  # whether any instrument has had its own price scale
         self._instruments: dict[int, Instrument] = {}
         self._phases: dict[int, int] = {}
@@ -76,8 +81,22 @@ class Directory:
         self._kill_switches: set[tuple[int, int]] = set()
         self._named: list[Instrument | Account] = []
 
+    @property
+    def named_edition(self) -> str:
+        """The edition that the venue names; "" for none, or one that this build cannot read."""
+        name = self.records.decoded_or(POLICIES, EDITION, str, "")
+        return name if name in EDITIONS else ""
+
+    @property
+    def edition(self) -> str:
+        """Whose defaults apply. An unreadable record selects the newest, with every safeguard."""
+        if self.records.version(POLICIES, EDITION):
+            return self.named_edition or NEWEST_EDITION
+        return implied_edition(self.rules_version)
+
     def load(self, engine: Engine) -> None:
         """Take over everything the engine knows; used once, at start."""
+        self.rules_version = engine.rules_version
         for view in engine.instruments():
             self._put_instrument(view.instrument)
             self._phases[view.instrument.instrument_id] = view.phase
@@ -122,6 +141,8 @@ class Directory:
                     self._phases[instrument_id] = phase
                 case PerpetualChanged(terms=terms):
                     self._perpetuals[terms.instrument_id] = terms
+                case RulesActivated(version=version):
+                    self.rules_version = version
                 case KillSwitchChanged(scope=scope, target_id=target_id, engaged=1):
                     self._kill_switches.add((scope, target_id))
                 case KillSwitchChanged(scope=scope, target_id=target_id):

@@ -36,6 +36,7 @@ from exchange.gateway.services.asset_servicer import AssetServicer
 from exchange.gateway.services.backup_servicer import BackupServicer
 from exchange.gateway.services.cluster_servicer import ClusterServicer
 from exchange.gateway.services.dark_servicer import DarkServicer
+from exchange.gateway.services.edition_servicer import EditionServicer
 from exchange.gateway.services.event_servicer import EventServicer, Replay
 from exchange.gateway.services.latency_servicer import LatencyServicer
 from exchange.gateway.services.ledger_servicer import LedgerServicer
@@ -196,6 +197,7 @@ class GatewayServer:
                 "AdminService": AdminServicer(core),
                 "ApprovalService": approvals,
                 "AssetService": AssetServicer(core),
+                "EditionService": EditionServicer(core),
                 "LatencyService": LatencyServicer(core),
                 "MarginService": MarginServicer(core),
                 "PerpetualService": PerpetualServicer(core),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from exchange.model.shard_transfer import ID_BITS
+from exchange.model.venue_settings import POLICIES
 
 ENDPOINTS_MAX = 16
 ROWS_MAX = 200
@@ -29,7 +30,7 @@ SHARED_NAMESPACES = (
     SUB_ACCOUNTS,
     "auth.key",
     "auth.session",
-    "auth.policy",
+    POLICIES,
     "kyc.status",
     PARTIES,
 )

@@ -57,6 +57,9 @@ class NodeStatus(NamedTuple):
     memory_needed_bytes: int = 0
     memory_limit_bytes: int = 0
     clock_error_ns: int | None = None
+    tls: bool = False
+    encrypted: bool = False
+    overrides: tuple[tuple[str, bool], ...] = ()
 
 
 class EventRange(NamedTuple):

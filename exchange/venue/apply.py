@@ -11,17 +11,18 @@ from functools import partial
 
 from exchange.client import AsyncClient, ClientError
 from exchange.files.tables import refuse
+from exchange.model.findings import some_of
 from exchange.model.margin import ROWS_MAX
 from exchange.model.rules_version import RULES_9
-from exchange.model.venue_settings import BINANCE_STRICT, SETTINGS
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.clearing import plan_clearing
 from exchange.venue.document import Source, Venue
+from exchange.venue.edition import configured_overrides, plan_edition
 from exchange.venue.fields import FieldError, Values
 from exchange.venue.instruments import plan_fees, plan_instrument
+from exchange.venue.listing_values import ListingValues
 from exchange.venue.members import (
     plan_account,
-    plan_account_policy,
     plan_member,
     plan_restriction,
     warn_of_mistakes,
@@ -34,20 +35,12 @@ from exchange.venue.state import for_each, read_details, read_state
 BATCH = 200
 
 
-def _plan_dialect(changes: Changes, *, is_strict: bool | None) -> None:
-    if is_strict not in {None, changes.state.binance_strict}:
-        value = b"true" if is_strict else b"false"
-        send = partial(changes.client.put_record, SETTINGS, BINANCE_STRICT, value)
-        changes.create(Stage.POLICIES, "policy", "web", {BINANCE_STRICT: is_strict}, send)
-
-
 def _plan_entries(changes: Changes, source: Source, shard: str) -> None:
     venue = source.venue
     try:
-        plan_account_policy(changes, cash_accounts=venue.cash_accounts)
+        plan_edition(changes, venue)
     except FieldError as error:
         source.errors += [f"{key}: {why}" for key, why in error.problems.items()]
-    _plan_dialect(changes, is_strict=venue.binance_strict)
     sections: dict[str, Callable[[Changes, Values], None]] = {
         "instruments": partial(
             plan_instrument, defaults=venue.instrument_defaults, default_shard=shard
@@ -77,19 +70,29 @@ async def plan(
 ) -> Changes:
     """What would change; nothing is sent. Raises OperatorFault listing the file's errors.
 
-    `shard` is for the new instruments that name none. `reader` reads the venue's records, if
-    `client` may not.
+    `shard` is for the new instruments that name none. `reader` is for the venue's records, if
+    `client` may not use them.
     """
     venue, state = source.venue, await read_state(client, reader)
     keys = {key for entry in (venue.instrument_defaults, *venue.instruments) for key in entry}
     if venue.schedules or venue.day_ends is not None or keys & {"rules", "dark"}:
         await read_details(client, state)
+    if venue.edition not in (None, state.named_edition) and state.rules_version >= RULES_9:
+        state.overrides |= await configured_overrides(client)
     changes = Changes(client, state)
+    if source.is_venue_file and venue.instruments and state.rules_version >= RULES_9:
+        changes.listing_values = ListingValues(reader or client)
+        await changes.listing_values.read()
     await asyncio.to_thread(_plan_entries, changes, source, shard)  # seconds for a large file
     refuse(source.path, source.first_errors())
     if venue.clearing:
         await plan_clearing(changes, venue.clearing)
     warn_of_mistakes(changes)
+    if changes.listing_values and (kept := changes.listing_values.in_doubt):
+        changes.warnings.append(
+            f"trading or a corporate action may have set these values, so they stay: "
+            f"{some_of(kept)}. `exctl instrument update` changes them"
+        )
     if changes.items and state.rules_version < RULES_9:
         changes.warnings.append(
             f"this market runs rules version {state.rules_version}, which refuses opening "
@@ -128,6 +131,8 @@ async def send(changes: Changes) -> None:
         await for_each((one for one in due if not one.is_done), send_one)
         if held:
             raise held[0]
+    if changes.listing_values:
+        await changes.listing_values.store()
 
 
 async def _list(changes: Changes, batch: list[Change]) -> None:

@@ -15,6 +15,7 @@ from exchange.model.instrument import Instrument
 from exchange.model.rules_version import RULES_10
 from exchange.model.spelling import suggestion
 from exchange.venue.fields import UNSCALED, FieldError, Scale, Values, differences, fill
+from exchange.venue.listing_values import ListingValues
 from exchange.venue.state import State
 
 M = TypeVar("M", bound=Message)
@@ -26,6 +27,7 @@ class Stage(IntEnum):
     """Changes of one stage are independent, and need only those of earlier stages."""
 
     POLICIES = auto()
+    EDITION = auto()
     CREATE = auto()
     DEPENDENTS = auto()
     SETTINGS = auto()
@@ -61,6 +63,8 @@ class Changes:
     """The shards that the file names for new instruments."""
     funds: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
     """The insurance accounts that the file names, by shard and currency."""
+    listing_values: ListingValues | None = None
+    """Only for a venue file. A spreadsheet or form sets every value that it has."""
     _seen: set[Hashable] = field(default_factory=set)
 
     def create(self, stage: Stage, kind: str, name: str, values: Values, send: Send) -> None:

@@ -89,6 +89,7 @@ class Venue(msgspec.Struct, omit_defaults=True):
     matching: list[Values] = []
     runaway_limits: list[Values] = []
     clearing: Values = {}
+    edition: Any = None
 
 
 @dataclass
@@ -103,6 +104,7 @@ class Source:
     """Those that have been read already, by name."""
     first_problem: tuple[str, str] | None = None
     """The key and the reason of the first complaint."""
+    is_venue_file: bool = False
 
     def complain(self, section: str, index: int, problems: Mapping[str, str]) -> None:
         """Record what is wrong with one entry."""
@@ -132,7 +134,7 @@ class Source:
 
 def read_venue(path: Path) -> Source:
     """Read a TOML or JSON venue file. Raises OperatorFault."""
-    return Source(path, load(path, Venue, parse_float=Decimal))
+    return Source(path, load(path, Venue, parse_float=Decimal), is_venue_file=True)
 
 
 def columns_of(descriptor: Any) -> dict[str, str]:

@@ -50,13 +50,15 @@ def plan_instrument(
     entry, defaults = dict(entry), dict(defaults)
     rules, dark = (table(defaults, key) | table(entry, key) for key in ("rules", "dark"))
     entry = defaults | entry
-    volume = entry.pop("average_daily_volume", None)
     shard = str(entry.pop("shard", "")).strip()
     symbol = str(entry.get("symbol", "")).strip().upper()
     if not symbol:
         raise FieldError({"symbol": "is required"})
     changes.once("symbol", symbol)
     old = changes.state.instruments.get(symbol)
+    if changes.listing_values:
+        entry = changes.listing_values.edited(symbol, old, entry)
+    volume = entry.pop("average_daily_volume", None)
     new = changes.state.instruments[symbol] = _wanted(old, entry)
     if old is None:
         _complete(new, entry, changes.state.rules_version)

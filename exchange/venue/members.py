@@ -12,6 +12,7 @@ from exchange.model.identifiers import is_lei
 from exchange.model.instrument import CURRENCY_PATTERN, NAME_PATTERN
 from exchange.model.spelling import suggestion
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.venue_settings import CASH_ACCOUNTS
 from exchange.rpc.translate.risk import account_limits_of, member_limits_of
 from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
 from exchange.venue.fields import FieldError, Values, dump, keys_of, units
@@ -21,19 +22,10 @@ ACTIVE = "STANDING_ACTIVE"
 RESUMED = "opening balances that an earlier attempt or its approval booked are not booked again"
 
 
-def plan_account_policy(changes: Changes, *, cash_accounts: bool | None) -> None:
-    """Set whether new accounts are cash accounts, before any is created. Raises FieldError."""
-    if cash_accounts not in {None, changes.state.cash_accounts}:
-        changes.needs_rules_10("cash_accounts")
-        changes.state.cash_accounts = required = bool(cash_accounts)
-        send = partial(changes.client.require_cash_accounts, required)
-        changes.create(Stage.POLICIES, "policy", "accounts", {"cash_accounts": required}, send)
-
-
 def _add_account(changes: Changes, member: str, name: str) -> None:
     state = changes.state
     state.accounts[member, name] = pb.Account(member=member, name=name, standing=ACTIVE)
-    if state.cash_accounts:
+    if state.setting(CASH_ACCOUNTS):
         state.account_limits[member, name] = pb.AccountLimits(account_type="ACCOUNT_TYPE_CASH")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from decimal import Decimal
@@ -14,10 +15,11 @@ from exchange.client import AsyncClient, ClientError, decimal_of
 from exchange.client import messages as pb
 from exchange.feeds.records import decode_record
 from exchange.model.dark import default_dark_rules
-from exchange.model.rules_version import RULES_10
+from exchange.model.editions import Value, default_of, implied_edition, parse_edition
+from exchange.model.rules_version import NEWEST_RULES, RULES_10
 from exchange.model.stored_format import decode_stored
 from exchange.model.trading_rules import ScheduleStep, default_rules
-from exchange.model.venue_settings import BINANCE_STRICT, SETTINGS
+from exchange.model.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, SETTINGS
 from exchange.schedule.document import document_of
 from exchange.schedule.moments import show_moment
 from exchange.schedule.templates import Plan
@@ -61,8 +63,9 @@ class State:
     restrictions: set[tuple[str, str, str]]
     funding: dict[str, str]
     rules_version: int
-    cash_accounts: bool = False
-    binance_strict: bool = False
+    edition: str = implied_edition(NEWEST_RULES)
+    named_edition: str = ""
+    overrides: dict[str, Value] = field(default_factory=dict)
     margins: dict[str, pb.MarginTerms] = field(default_factory=dict)
     perpetuals: dict[str, pb.PerpetualTerms] = field(default_factory=dict)
     matching: dict[str, pb.MatchingRules] = field(default_factory=dict)
@@ -71,6 +74,10 @@ class State:
     dark: dict[str, pb.DarkRules] = field(default_factory=dict)
     steps: dict[str, tuple[ScheduleStep, ...]] = field(default_factory=dict)
     day_ends: tuple[int, ...] = ()
+
+    def setting(self, key: str) -> Value:
+        """A setting's explicit value, or else the edition's."""
+        return self.overrides.get(key, default_of(self.edition, key))
 
 
 async def for_each(items: Iterable[T], work: Callable[[T], Awaitable[object]]) -> None:
@@ -109,16 +116,31 @@ async def read_state(client: AsyncClient, reader: AsyncClient | None = None) -> 
         },
         rules_version=await client.rules_version(),
     )
-    if strict := await reader.get_record(SETTINGS, BINANCE_STRICT):
-        state.binance_strict = decode_record(SETTINGS, BINANCE_STRICT, strict.value, bool)
+    await _read_edition(reader, state)
     if state.rules_version >= RULES_10:
-        state.cash_accounts = await client.requires_cash_accounts()
         state.margins = {row.symbol: row for row in await client.margin_terms()}
         state.perpetuals = {row.symbol: row.terms for row in await client.perpetuals()}
         state.matching = {row.symbol: row.rules for row in await client.matching_rules()}
         for limits in (row.limits for row in await client.runaway_limits()):  # home's come first
             state.runaway.setdefault((limits.member, limits.account, limits.currency), limits)
     return state
+
+
+async def _read_edition(client: AsyncClient, state: State) -> None:
+    try:
+        answer = await client.get_edition()
+    except ClientError as error:
+        if error.fault.code != "UNIMPLEMENTED":
+            raise
+        state.edition = implied_edition(state.rules_version)  # a node before release 0.4.0
+        if state.rules_version >= RULES_10 and await client.requires_cash_accounts():
+            state.overrides[CASH_ACCOUNTS] = True
+    else:
+        state.edition = parse_edition(answer.edition)
+        state.named_edition = state.edition if answer.is_named else ""
+        state.overrides = {key: json.loads(text) for key, text in answer.overrides.items()}
+    if strict := await client.get_record(SETTINGS, BINANCE_STRICT):  # refused if it is unreadable
+        state.overrides[BINANCE_STRICT] = decode_record(SETTINGS, strict.key, strict.value, bool)
 
 
 async def read_details(client: AsyncClient, state: State) -> None:
@@ -147,8 +169,10 @@ async def export(client: AsyncClient) -> Values:
 def venue_of(client: AsyncClient, state: State) -> Venue:
     """A state as a venue file. It has rules and schedules only after `read_details`."""
     venue = Venue(day_ends=[show_moment(ns) for ns in state.day_ends] or None)
-    venue.cash_accounts = state.cash_accounts or None
-    venue.binance_strict = state.binance_strict or None
+    venue.edition = state.named_edition or None
+    for key, value in state.overrides.items():
+        if value or venue.edition:
+            setattr(venue, key, value)
     schedules: dict[tuple[ScheduleStep, ...], list[str]] = {}
     for symbol, instrument in sorted(state.instruments.items()):
         scale = Scale.of(instrument)

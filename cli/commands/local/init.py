@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from cli.framework.params import Whole
+from cli.framework.params import EDITION, Whole
 from cli.local.local_exchange import DEFAULT_PORT
 from exchange.errors import OperatorFault
 
@@ -35,6 +35,7 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     type=Whole(1, 65_400),
     help="Serve /metrics and /healthz on this port. Default: none.",
 )
+@click.option("--edition", type=EDITION, help="Defaults of the venue; 0.4 is recommended.")
 @click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
 @click.option(
     "--shard-of",
@@ -50,6 +51,7 @@ def init_command(
     metrics_port: int | None,
     context: str | None,
     venue: Path | None,
+    edition: str | None,
 ) -> None:
     """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
 
@@ -58,7 +60,7 @@ def init_command(
 
     \b
     Examples:
-      exchange init prod --hosts a.example.com,b.example.com,c.example.com
+      exchange init prod --edition 0.4 --hosts a.example.com,b.example.com,c.example.com
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
     from cli.framework.contexts import Context, read_contexts, refuse_taken, save
@@ -67,6 +69,8 @@ def init_command(
     names = [host.strip() for host in hosts.split(",")]
     if len(names) not in {3, 4}:
         raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {len(names)}")
+    if venue and edition:
+        raise click.UsageError("a shard gets the edition of its venue; leave --edition out")
     root = directory.resolve()
     if venue and not SHARD_NAME.fullmatch(root.name):
         raise click.UsageError(
@@ -76,7 +80,7 @@ def init_command(
     keys = (venue or root).resolve() / "pki"
     context = context or root.name
     refuse_taken(context)
-    write_cluster(root, nodes, venue, metrics_port=metrics_port)
+    write_cluster(root, nodes, venue, metrics_port=metrics_port, edition=edition)
     operator = Context(
         endpoints=",".join(node.api for node in nodes),
         cacert=str(keys / "ca.pem"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from functools import partial
 from pathlib import Path
@@ -10,8 +11,9 @@ from typing import Any
 import click
 
 from cli.framework import exit_codes
-from cli.framework.params import NUMBER, Whole
+from cli.framework.params import EDITION, NUMBER, Whole
 from cli.local.local_auth import has_auth, local_token, turn_on_auth
+from cli.local.local_edition import settle_edition, without_edition
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import services_notice
@@ -43,6 +45,11 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
     type=Whole(1, SHARDS_MAX),
     help="Split the symbols over this many clusters, 10 ports apart. A restart keeps the number.",
 )
+@click.option(
+    "--edition",
+    type=EDITION,
+    help="Defaults of a venue that names no edition yet; 0.4 is recommended, and a new demo's.",
+)
 @click.option("--auth", is_flag=True, help="Require credentials from now on, and invite an admin.")
 @click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
@@ -61,6 +68,7 @@ def up_command(
     port: int,
     single: bool,
     shards: int | None,
+    edition: str | None,
     auth: bool,
     detach: bool,
     demo: bool,
@@ -83,14 +91,14 @@ def up_command(
 
     \b
     Examples:
-      exchange up
+      exchange up --edition 0.4
       exchange up --detach --port 0 --data /tmp/exchange
       exchange up --demo
       exchange up --shards 2 --single
     """
     already = running(data)
     if already is not None:
-        sys.exit(_report_running(data, already, auth=auth))
+        sys.exit(_report_running(data, already, edition, auth=auth))
     if demo and no_demo_setup:
         raise click.UsageError("--demo trades the demo instruments; leave --no-demo-setup out")
     from cli.local.detached import detach as run_detached
@@ -110,6 +118,7 @@ def up_command(
         options = ["--single"] if single else []
         options += ["--port", str(port), *(["--shards", str(shards)] if shards else [])]
         options += ["--demo", "--seed", str(seed)] if demo else []
+        options += ["--edition", edition] if edition else []
         options += ["--no-demo-setup"] if no_demo_setup else []
         options += ["--no-services"] if no_services else []
         code = run_detached(data, options + paper.arguments(), is_new=not _is_made(data))
@@ -125,21 +134,24 @@ def up_command(
         run = partial(run_shards, count=shards, single=single, with_services=not no_services)
     if demo and not _is_made(data):
         from cli.local.demo_history import backdate
+        from exchange.model.editions import NEWEST_EDITION
 
         backdate()
-    demo_seed = seed if demo else None
-    sys.exit(
-        run(data, port, demo_seed=demo_seed, bare=no_demo_setup or bool(paper), log=detached_log)
-    )
+        edition = edition or NEWEST_EDITION
+    demo_seed, bare = seed if demo else None, no_demo_setup or bool(paper)
+    sys.exit(run(data, port, demo_seed=demo_seed, bare=bare, log=detached_log, edition=edition))
 
 
-def _report_running(data: Path, already: Running, *, auth: bool) -> int:
+def _report_running(data: Path, already: Running, edition: str | None, *, auth: bool) -> int:
     if auth and not has_auth(data):
         raise click.ClickException(f"{data} runs without authentication; `exchange down` it first")
     where = already.endpoint or "not serving yet"
     click.echo(f"already running: {where} (pid {already.pid}, data {data})")
-    click.echo(services_notice(data), nl=False)
-    return _start_stopped(data) if already.endpoint else exit_codes.OK
+    click.echo(without_edition(services_notice(data)), nl=False)
+    code = _start_stopped(data) if already.endpoint else exit_codes.OK
+    if edition and already.endpoint:
+        click.echo(asyncio.run(settle_edition(already.endpoint, edition, local_token(data))))
+    return code
 
 
 def _report_started(data: Path, shards: int, *, single: bool) -> None:

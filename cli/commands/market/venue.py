@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,7 +21,7 @@ from exchange.files.text import replace_text
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
-    from exchange.venue.changes import Change
+    from exchange.venue.changes import Change, Changes
     from exchange.venue.document import Source
 
 FILE = click.Path(dir_okay=False, allow_dash=True, path_type=Path)
@@ -51,8 +52,8 @@ def apply(app: App, file: Path, dry_run: bool, yes: bool) -> None:
     """Make the exchange match a venue file, and show the diff.
 
     The whole file is validated first. Anything it does not mention stays as it is, so applying it
-    again changes nothing. Numbers are in displayed units. Retiring an instrument or closing a dark
-    book asks for confirmation.
+    again changes nothing. Numbers are in displayed units. Changing the edition, retiring an
+    instrument or closing a dark book asks for confirmation.
 
     \b
     Examples:
@@ -172,6 +173,8 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
         _show(app, items)
         for warning in changes.warnings:
             warn(f"warning: {warning}")
+        if not (dry_run or items):
+            await send(changes)  # it may still have listing values to record
         if dry_run or not items:
             warn(f"{len(items)} changes, not applied (dry run)" if items else "no changes")
             return
@@ -181,6 +184,7 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
             for c in items
             if c.name not in new and (c.stage is Stage.RETIRE or c.after.get("is_open") is False)
         ]
+        _confirm_edition(changes, yes=yes)
         if ending:
             impact = (
                 f"retires, or closes the dark book of, {', '.join(ending)}; orders are canceled"
@@ -194,6 +198,27 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
             warn(f"{done} of {len(items)} changes applied{rest}")
 
     app.run(work)
+
+
+def _confirm_edition(changes: Changes, *, yes: bool) -> None:
+    """A script needs no --yes for a venue's first edition, which every template names."""
+    has_members = any(one.member_id for one in changes.state.members.values())
+    for one in changes.items:
+        if one.kind == "edition" and one.before and len(one.after) > 1:
+            is_first = one.before["edition"] == "none"
+            if not is_first or (has_members and sys.stdin.isatty()):
+                name = one.after["edition"]
+                confirm(f"edition {name} changes how members' programs are served", name, yes=yes)
+
+
+def _show_edition(app: App, before: dict[str, Any], after: dict[str, Any]) -> None:
+    from exchange.model.editions import DEFAULTS
+
+    app.output.note(f"~ edition {before['edition']} -> {after['edition']}")
+    for key in filter(DEFAULTS.get, after):
+        row, values = DEFAULTS[key], f"{json.dumps(before[key])} -> {json.dumps(after[key])}"
+        ends = "" if after[key] == row.values[-1] else "no longer so: "
+        app.output.note(f"    {key} {values} ({ends}{row.effect})")
 
 
 def _show(app: App, changes: list[Change]) -> None:
@@ -211,6 +236,9 @@ def _show(app: App, changes: list[Change]) -> None:
         app.output.items("changes", rows)
         return
     for one in changes:
+        if one.kind == "edition" and one.before:
+            _show_edition(app, one.before, one.after)
+            continue
         old = {key: f"{cell_text(value)} -> " for key, value in (one.before or {}).items()}
         values = ", ".join(f"{k} {old.get(k, '')}{cell_text(v)}" for k, v in one.after.items())
         sign = "+" if one.before is None else "~"

@@ -3,6 +3,8 @@ image: lockstep:0.3.0
 storageClass: ""
 # No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
 topologyKey: kubernetes.io/hostname
+# The defaults of a new venue. An existing one keeps its edition until `exctl edition set`.
+edition: "0.4"
 
 # Each node is a StatefulSet and Service named RELEASE-NAME, with its keys in a Secret of that name.
 # Every entry here and under `services` also takes nodeSelector and tolerations.

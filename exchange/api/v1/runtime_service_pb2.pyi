@@ -203,8 +203,15 @@ class TokenHash(_message.Message):
     def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., sha256: _Optional[str] = ...) -> None: ...
 
 class ServiceStatus(_message.Message):
-    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices")
+    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices", "overrides", "findings")
     class EndpointsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class OverridesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -223,6 +230,8 @@ class ServiceStatus(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     RESTARTS_FIELD_NUMBER: _ClassVar[int]
     NOTICES_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_FIELD_NUMBER: _ClassVar[int]
     name: str
     instance: str
     state: str
@@ -235,7 +244,21 @@ class ServiceStatus(_message.Message):
     version: str
     restarts: int
     notices: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ...) -> None: ...
+    overrides: _containers.ScalarMap[str, str]
+    findings: _containers.RepeatedCompositeFieldContainer[Finding]
+    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Mapping[str, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ...) -> None: ...
+
+class Finding(_message.Message):
+    __slots__ = ("check", "serious", "problem", "fix")
+    CHECK_FIELD_NUMBER: _ClassVar[int]
+    SERIOUS_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    FIX_FIELD_NUMBER: _ClassVar[int]
+    check: str
+    serious: bool
+    problem: str
+    fix: str
+    def __init__(self, check: _Optional[str] = ..., serious: _Optional[bool] = ..., problem: _Optional[str] = ..., fix: _Optional[str] = ...) -> None: ...
 
 class AccessEvent(_message.Message):
     __slots__ = ("log_id", "number", "ts_ns", "kind", "principal", "member", "role", "credential", "address", "gateway", "action", "detail", "log_index", "first_command_no", "command_count", "arrival_ts_ns")

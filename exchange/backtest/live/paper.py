@@ -15,6 +15,7 @@ from exchange.backtest.mirror import MAKER, TAKER, Mirror
 from exchange.backtest.readers.recording import Recording, merged
 from exchange.backtest.readers.source import Levels, level_changes
 from exchange.client import AsyncClient, cancel_order, instrument, new_id, new_order, replace_order
+from exchange.client.messages import AccountLimits
 from exchange.model.decimals import decimal_places
 from exchange.model.enums import ExecType, OrderFlag, Phase
 from exchange.model.price_scale import PriceScale
@@ -119,6 +120,9 @@ class PaperMarket:
             await operator.create_member(MAKER)
         if TAKER not in {one.account for one in await operator.portfolios(MAKER)}:
             await operator.create_account(MAKER, TAKER)
+        for own in await operator.portfolios(MAKER):
+            if own.limits.account_type:  # the venue makes every new account a cash account
+                await operator.set_account_limits(MAKER, own.account, AccountLimits())
         for symbol in symbols:
             listed = await operator.get_instrument(symbol)
             contract = self._contracts[symbol] = m.Contract.of(listed)

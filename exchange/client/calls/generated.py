@@ -13,6 +13,7 @@ from exchange.api.v1 import cluster_service_pb2
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import consolidated_service_pb2
 from exchange.api.v1 import dark_service_pb2
+from exchange.api.v1 import edition_service_pb2
 from exchange.api.v1 import ledger_service_pb2
 from exchange.api.v1 import margin_service_pb2
 from exchange.api.v1 import market_data_service_pb2
@@ -775,6 +776,27 @@ class PlainCalls(ReferenceDataCalls):
             symbol=symbol,
         )
         return cast("dark_service_pb2.GetDarkBookResponse", await self.call(request))
+
+    async def get_edition(
+        self,
+    ) -> edition_service_pb2.GetEditionResponse:
+        """The edition in force, and the settings of the venue file that override it."""
+        request = edition_service_pb2.GetEditionRequest(
+        )
+        return cast("edition_service_pb2.GetEditionResponse", await self.call(request))
+
+    async def set_edition(
+        self,
+        edition: str,
+        *,
+        request_id: str | None = None,
+    ) -> None:
+        """Select the defaults of an edition, such as "0.4"."""
+        request = edition_service_pb2.SetEditionRequest(
+            edition=edition,
+            request_id=request_id,
+        )
+        await self.call(request)
 
     async def ledger_entries(
         self,

@@ -91,8 +91,8 @@ class Stream:
             start = [(1, kept[-1][1] if kept else now)]
             rows = [row for row in found.adopted if goes_on and row[0] not in found.ended]
             found = Session(secrets.token_hex(5).upper(), day, start, history, rows, start[0][1])
-            found.strict = config.strict
-            if config.day_events:
+            found.strict = config.is_on("ouch.strict", core.directory.edition)
+            if config.is_on("ouch.day_events", core.directory.edition):
                 found.days_since, found.start_ns = now, time.time_ns()
         elif not found.adopted_since:
             found.adopted_since, self.is_new = now, True

@@ -40,6 +40,7 @@ TEMPLATES = {
     "SetAccountLimitsRequest": "replace the limits of {owner} with: {limits}",
     "SetApprovalPolicyRequest": "require a second approver only for: {kinds}",
     "SetClearingRulesRequest": "change the clearing rules: {rules_json}",
+    "SetEditionRequest": "select the defaults of edition {edition}",
     "SetFeeScheduleRequest": "set the trading fees to: {schedule}",
     "SetFinalPriceRequest": "settle {symbol} at a final price of {price}",
     "SetFundingAssetRequest": "set the terms for deposits and withdrawals of {terms}",

@@ -7,6 +7,7 @@ principal, the others need an operator.
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import AsyncIterator
 
 from exchange.api.v1 import cluster_service_pb2 as pb
@@ -131,6 +132,8 @@ def _redact(node: pb.NodeStatus) -> None:
     """Hide the host's details, and figures that count hidden and dark orders."""
     node.open_orders = node.pid = node.disk_free_bytes = 0
     node.memory_bytes = node.memory_needed_bytes = node.memory_limit_bytes = 0
+    node.tls = node.encrypted = False
+    node.overrides.clear()
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
 
@@ -172,6 +175,9 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         memory_needed_bytes=status.memory_needed_bytes,
         memory_limit_bytes=status.memory_limit_bytes,
         clock_error_ns=status.clock_error_ns,
+        tls=status.tls,
+        encrypted=status.encrypted,
+        overrides={key: json.dumps(value) for key, value in status.overrides},
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
     return node

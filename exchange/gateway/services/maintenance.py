@@ -11,6 +11,7 @@ from exchange.engine.retirement_views import table_limits
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.cluster_control import ClusterControlServicer
+from exchange.gateway.services.edition_servicer import keep_implied_edition
 from exchange.model.reject import RejectReason
 from exchange.model.retirement import HORIZON_S_MAX, RECENT_MAX, IdWindow, SetIdWindow
 from exchange.model.rules_version import NEWEST_RULES, ActivateRules
@@ -34,6 +35,7 @@ class MaintenanceServicer(ClusterControlServicer):
         """Activate the newest rules version of this build."""
         desk = AdminDesk(self._market)
         command = ActivateRules(NEWEST_RULES, **desk.signature(call, request.request_id))
+        await keep_implied_edition(self._market, call)
         try:
             response = await desk.answer(command, pb.UpgradeRulesResponse)
             response.changed = True

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+import msgspec
+
 from exchange.errors import ClientFault
 from exchange.model.codec import command_kinds, extended_kinds
-from exchange.model.command import CommandKind
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.command import Command, CommandKind
+from exchange.model.record_store import PutRecord
+from exchange.model.rules_version import NEWEST_RULES, RULES_10, ActivateRules
+from exchange.model.venue_settings import EDITION, POLICIES
 from exchange.rpc.translate.newer_rules import refuse_newer_kind
 
 
@@ -19,6 +23,7 @@ class ActiveRules:
         record: stores a version in the data directory, so that older builds refuse it.
         announce: reports the active version to the other nodes.
         peers: newest version of each node that may apply the log; 0 = it is not connected.
+        first_edition: of a new market; "" = none.
     """
 
     def __init__(
@@ -27,15 +32,26 @@ class ActiveRules:
         record: Callable[[int], None] = lambda _: None,
         announce: Callable[[int], None] = lambda _: None,
         peers: Callable[[], Mapping[str, int]] = dict,
+        first_edition: str = "",
     ) -> None:
         self.version = version
         self._record = record
         self._announce = announce
         self._peers = peers
+        self._first_edition = first_edition
 
     def for_new_market(self) -> int:
         """The newest version that this node and every connected peer can run. Any thread."""
         return min([NEWEST_RULES, *filter(None, self._peers().values())])
+
+    def opening(self) -> list[Command]:
+        """The commands that give a new market its rules and edition. Any thread."""
+        version = self.for_new_market()
+        commands: list[Command] = [ActivateRules(version, "", "")]
+        if self._first_edition and version >= RULES_10:
+            name = msgspec.json.encode(self._first_edition)
+            commands.append(PutRecord(0, POLICIES, EDITION, name, "first-edition", ""))
+        return commands
 
     def follow(self, version: int) -> None:
         """Take note of the engine's version after an entry."""

@@ -41,7 +41,7 @@ from exchange.model.event_scan import kinds_of
 from exchange.model.histories import Fork
 from exchange.model.record_store import ANY_VERSION, PutRecord, RecordChanged
 from exchange.model.risk_event import EmergencyClosed
-from exchange.model.rules_version import RULES_9, RULES_10, ActivateRules
+from exchange.model.rules_version import RULES_9, RULES_10
 from exchange.model.shards import HALTED_KEY, SELF
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
@@ -476,8 +476,10 @@ class MarketCore:
 
     def _first_of_epoch(self, epoch: int) -> Submission:
         started, last = EpochStarted(epoch=epoch, node=self.node_name), self._log.last_index
-        commands: list[Command] = [started, ActivateRules(self.rules.for_new_market(), "", "")]
-        if last:
+        commands: list[Command] = [started]
+        if not last:
+            commands += self.rules.opening()
+        else:
             is_kept = last >= self._log.first_index
             logged = (
                 decode_entry_head(self._log.read(last)).epoch if is_kept else self._engine.epoch
@@ -495,6 +497,7 @@ class MarketCore:
     def _deliver(self, applied: Applied) -> None:
         try:
             self.rules.follow(applied.rules_version)
+            self.directory.rules_version = applied.rules_version  # no event has the first one
             self.directory.on_batch(applied.batch)
             self._sessions.on_batch(applied.batch)
             self.applied_index = applied.batch.head.log_index

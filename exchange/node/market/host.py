@@ -30,7 +30,9 @@ from exchange.feeds.history import History
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime_servicer import consumer_positions
+from exchange.model.editions import edition_notice
 from exchange.model.rules_version import NEWEST_RULES, RULES_8
+from exchange.model.venue_settings import EDITION, POLICIES
 from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.data.forking import Forking, halt_below
 from exchange.node.data.open_data import note_own_rules
@@ -56,6 +58,7 @@ from exchange.sequencer.sequencer import Bounds
 from storage.data_directory import DataDirectory
 from storage.errors import DiskFaultError
 from storage.event_layout import EventBatchRecord
+from storage.marker import ENCRYPTED_VERSION
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
@@ -118,6 +121,7 @@ class MarketHost:
         self._log = replicated
         self._around = around
         self._started_at_ns = time.time_ns()
+        self._logged_edition = ""
         self.clock = clock_of(config)
         self._clock_health = ClockHealth(config.clock)
         self._core: MarketCore | None = None
@@ -209,6 +213,7 @@ class MarketHost:
         self._check_disk()
         await self._capacity.check()
         self._take_in_ballast()
+        self._check_edition()
         await self._serve(core, self._capacity)
 
     async def _serve(self, core: MarketCore, capacity: CapacityWatch) -> None:
@@ -272,7 +277,8 @@ class MarketHost:
             note_own_rules(data, version)
         around.announce_rules(version)
         record = partial(note_own_rules, data)
-        return ActiveRules(version, record, around.announce_rules, around.peer_rules)
+        edition = self.config.first_edition()
+        return ActiveRules(version, record, around.announce_rules, around.peer_rules, edition)
 
     # Snapshot thread.
     def _store_snapshot(
@@ -336,6 +342,9 @@ class MarketHost:
             clock_error_ns=self._clock_health.error_ns,
             committed_seq=self._log.committed_index,
             may_serve=core.leadership.may_trade,
+            tls=bool(self.config.tls.certificate_file),
+            encrypted=self._data.marker.format_version == ENCRYPTED_VERSION,
+            overrides=tuple(self.config.ouch.overrides().items()),
         )
         return self._around.describe(own)
 
@@ -389,6 +398,7 @@ class MarketHost:
                 self._data.clear_dead_readers()
                 self._check_disk()
                 self._check_clock()
+                self._check_edition()
                 self.alarms.set("risk", self.core.feeds.risk_notices.alarm(time.time_ns()))
                 self.alarms.set("shards", self.core.directory.shards.alarm())
                 if self._server is not None:
@@ -396,6 +406,20 @@ class MarketHost:
             except OSError as error:  # writes still succeed, into files that nobody finds again
                 self._around.on_fault(DiskFaultError(self._data.path, f"it is gone ({error})"))
                 raise
+
+    def _check_edition(self) -> None:
+        """Log it at the start and after each change."""
+        directory, alarm = self.core.directory, ""
+        line = edition_notice(directory.edition, is_named=bool(directory.named_edition))
+        if directory.records.version(POLICIES, EDITION) and not directory.named_edition:
+            alarm = (
+                f"this release cannot read the venue's edition, and uses {directory.edition}; "
+                "run the release that set it, or `exctl edition set`"
+            )
+        elif self.core.applied_index and line != self._logged_edition:
+            self._logged_edition = line
+            log.info("%s", line)
+        self.alarms.set("edition", alarm)
 
     def _check_clock(self) -> None:
         until_ns = self.core.stands_still_until_ns

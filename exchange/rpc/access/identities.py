@@ -18,12 +18,13 @@ from exchange.errors import ClientFault
 from exchange.feeds.records import Records
 from exchange.feeds.shard_map import ShardMap
 from exchange.model import histories
+from exchange.model.venue_settings import POLICIES as POLICIES  # noqa: PLC0414 - released
 from exchange.rpc.access.permissions import INVESTOR, MEMBER_ROLES, TRADER, Permission, allows
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.sub_accounts import sub_accounts
 
 USERS, KEYS, SESSIONS = "auth.user", "auth.key", "auth.session"
-INVITATIONS, APPROVALS, POLICIES = "auth.invitation", "auth.approval", "auth.policy"
+INVITATIONS, APPROVALS = "auth.invitation", "auth.approval"
 LEASES, CONSUMERS, REBUILDS = "runtime.lease", "runtime.consumer", "runtime.rebuild"
 KEY_PREFIX, SESSION_PREFIX, TOKEN_FILE_PREFIX = "LK", "LS", "file-"
 _CREDENTIAL_ID = re.compile(r"L[KS][0-9a-f]{22}")

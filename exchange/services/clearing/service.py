@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from exchange.errors import OperatorFault
+from exchange.model.findings import Finding
 from exchange.services.clearing.config import Config
 from exchange.services.runtime import Context, Service
 
@@ -37,6 +40,15 @@ async def run(ctx: Context[Config]) -> None:
     await agent.run()
 
 
+def review(ctx: Context[Config]) -> Iterator[Finding]:
+    """What `exctl doctor` lists."""
+    if ctx.config.sandbox:
+        problem = "staff can move the business date of clearing ahead for good"
+        yield Finding(
+            "sandbox", problem, "remove clearing.sandbox from services.toml", serious=True
+        )
+
+
 SERVICE = Service(
     run,
     Config,
@@ -46,4 +58,5 @@ SERVICE = Service(
     rebuilds=True,
     extra="clearing",
     needs=("sqlalchemy", "alembic", "aiohttp", "lxml", "typst", "exchange_calendars"),
+    review=review,
 )

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 
+from exchange.model.editions import DEFAULTS, keys_of_table
+from exchange.model.findings import Finding, some_of
 from exchange.services.fix.config import RESTORED_FILE, Config
 from exchange.services.runtime import Context, Service
 from storage.durable import fsync_directory
@@ -45,6 +48,27 @@ async def run(ctx: Context[Config]) -> None:
         await gateway.acceptor.serve(listener)
 
 
+def review(ctx: Context[Config]) -> Iterator[Finding]:
+    """What `exctl doctor` lists."""
+    config = ctx.config
+    for name, key in keys_of_table("fix").items():
+        off = [
+            comp_id for comp_id, own in config.sessions.items() if getattr(own, name, 0) is False
+        ]
+        if off and DEFAULTS[key].is_safeguard:
+            yield Finding(
+                "fix-sessions",
+                f"{key} is off for {some_of(off)}",
+                f"remove {name} from [fix.sessions.NAME] once those clients are ready",
+            )
+    if not (config.fsync or config.database.startswith("postgres")):
+        yield Finding(
+            "fix-durability",
+            "a power cut can lose FIX sequence numbers and messages",
+            "set fix.fsync = true in services.toml",
+        )
+
+
 SERVICE = Service(
     run,
     Config,
@@ -55,4 +79,6 @@ SERVICE = Service(
     survives_forks=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
+    rereads_config=True,
+    review=review,
 )

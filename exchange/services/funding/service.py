@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from exchange.model.findings import Finding
+from exchange.model.payments import ASSETS
 from exchange.services.funding.config import Config
 from exchange.services.runtime import Context, Service
 
@@ -36,6 +40,16 @@ async def run(ctx: Context[Config]) -> None:
     await books.keep_booking()
 
 
+def review(ctx: Context[Config]) -> Iterator[Finding]:
+    """What `exctl doctor` lists."""
+    if ctx.config.sandbox:
+        problem = "the sandbox custodian can give customers play money"
+        yield Finding("sandbox", problem, "remove funding.sandbox from services.toml", serious=True)
+    if ctx.records.count(ASSETS) and not ctx.config.proof_hours:
+        problem = "no proof of liabilities is published regularly"
+        yield Finding("liabilities", problem, "set funding.proof_hours = 24 in services.toml")
+
+
 SERVICE = Service(
     run,
     Config,
@@ -44,4 +58,5 @@ SERVICE = Service(
     spans=True,
     extra="web,sql",
     needs=("aiohttp", "alembic", "sqlalchemy"),
+    review=review,
 )

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from exchange.errors import OperatorFault
+from exchange.model.findings import Finding, some_of
+from exchange.model.payments import ASSETS
 from exchange.services.identity.config import Config
 from exchange.services.runtime import Context, Service
 
@@ -44,10 +48,28 @@ async def run(ctx: Context[Config]) -> None:
         (party_service_pb2.DESCRIPTOR.services_by_name["PartyService"], parties),
     )
     ctx.spawn(screening.keep_screening(kyc.hold_flagged))
+    ctx.spawn(kyc.follow_edition())
     ctx.spawn(keep_house(ctx, store))
     Courier(ctx, store, outbox).start()
     ctx.ready()
     await monitor_transfers(ctx, store, outbox)
+
+
+def review(ctx: Context[Config]) -> Iterator[Finding]:
+    """What `exctl doctor` lists."""
+    if not ctx.settings.personal_data_key_file:
+        yield Finding(
+            "personal-data",
+            "customers' personal data is stored unencrypted",
+            "run `exctl encryption keygen FILE`, and set personal_data_key_file in services.toml",
+        )
+    paid = {asset for asset, _ in ctx.records.items(ASSETS)}
+    if unwatched := paid - ctx.config.aml.thresholds.keys():
+        yield Finding(
+            "aml",
+            f"deposits and withdrawals of {some_of(unwatched)} raise no AML alerts",
+            "list every asset in identity.aml.thresholds in services.toml",
+        )
 
 
 SERVICE = Service(
@@ -70,4 +92,6 @@ SERVICE = Service(
         "sqlalchemy",
         "tzdata",
     ),
+    rereads_config=True,
+    review=review,
 )

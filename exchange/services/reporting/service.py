@@ -17,5 +17,11 @@ async def run(ctx: Context[Config]) -> None:
 
 
 SERVICE = Service(
-    run, Config, summary="regulatory reports", default=True, extra="compliance", needs=("pyarrow",)
+    run,
+    Config,
+    summary="regulatory reports",
+    default=True,
+    extra="compliance",
+    needs=("pyarrow",),
+    rereads_config=True,
 )

@@ -31,6 +31,7 @@ from exchange.services.runtime.access_events import read_access_events, unread_a
 from exchange.services.runtime.authentication import Authentication, Verifier
 from exchange.services.runtime.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.cluster_link import ClusterLink
+from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.lease import Lease
 from exchange.services.runtime.rebuilding import SUFFIX, set_aside
 from exchange.services.runtime.reference_data import ReferenceData
@@ -64,7 +65,8 @@ class Context(Clients, Generic[C]):
     """The argument of a service's `run`. Event loop thread only.
 
     Attributes:
-        config: the service's table of the configuration.
+        config: the service's table of the configuration, with the defaults of the venue's edition.
+        reconfigured: set when a change of edition has replaced `config`.
         data_dir: its own directory.
         instance: the name of this process in the cluster's list of services.
         neighbors: the services that start with it in other processes.
@@ -88,7 +90,8 @@ class Context(Clients, Generic[C]):
         self.home = self.shards[0]
         self.events, self.stored = self.home.events, self.home.stored
         self.settings = shared.plan.settings
-        self.config: C = getattr(self.settings, name)
+        self.config: C = config_under(self.home.directory.edition, shared.plan, name)
+        self.reconfigured = asyncio.Event()
         self.data_dir = Path(self.settings.data_dir) / name
         self.log = logging.getLogger(f"lockstep.{name}")
         self.cluster_id = shared.link.latest.header.cluster_id

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
-from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,6 +13,7 @@ import msgspec
 from exchange.config.installed_services import service_names as service_names  # noqa: PLC0414
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
+from exchange.model.findings import Finding
 
 
 class NoConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -36,6 +37,8 @@ class Service:
         rebuilds: it answers `exctl service rebuild`.
         survives_forks: it keeps running at a fork; other services are restarted.
         rewind: gives a checkpoint's state as of an earlier event; by default it starts empty.
+        rereads_config: it keeps running when an edition changes its table; others are restarted.
+        review: takes a Context and gives what `exctl doctor` should list about its configuration.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -50,6 +53,8 @@ class Service:
     survives_forks: bool = False
     rewind: Callable[[bytes, int], bytes] | None = None
     if_configured: bool = False
+    rereads_config: bool = False
+    review: Callable[[Any], Iterable[Finding]] | None = None
 
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""

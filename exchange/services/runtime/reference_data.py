@@ -46,6 +46,7 @@ class ReferenceData:
         forks: of this history, oldest first.
         loads: how often it has started from a snapshot.
         on_fork: each stops a service, before `directory` changes to that of a new history.
+        on_edition: each is called when the edition has changed.
     """
 
     def __init__(self, link: ClusterLink) -> None:
@@ -53,7 +54,9 @@ class ReferenceData:
         self.position = Position()
         self.forks: list[histories.Fork] = []
         self.on_fork: set[Callable[[], Awaitable[None]]] = set()
+        self.on_edition: set[Callable[[], None]] = set()
         self.loads = 0
+        self._edition = ""
         self._is_forking = False
         self._link = link
         self._advanced = asyncio.Condition()
@@ -97,6 +100,10 @@ class ReferenceData:
         if self._is_forking or records.count(histories.NAMESPACE) != len(self.forks):
             self.forks = histories.forks(records)
         self._is_forking = False
+        if self._edition != (edition := self.directory.edition):
+            self._edition = edition
+            for follow in self.on_edition:
+                follow()
         async with self._advanced:
             self._advanced.notify_all()
 

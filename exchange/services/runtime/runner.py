@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from exchange import __version__
-from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.api.v1.runtime_service_pb2 import Finding, ServiceStatus
 from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
@@ -19,6 +19,7 @@ from exchange.rpc.access.identities import REBUILDS
 from exchange.services.runtime.access_events import AccessReporter
 from exchange.services.runtime.checkpoint_rewind import rewind_checkpoint
 from exchange.services.runtime.context import Context, Shared
+from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.progress import ProgressWatch
 from exchange.services.runtime.rewinding import request_key
 from exchange.services.runtime.shard import Diverged
@@ -51,7 +52,8 @@ class Runner:
         self.reporter = AccessReporter(shared.link, name)
         self.context: Context[Any] = Context(name, shared, self.reporter.log)
         self.error: BaseException | None = None
-        self._shared = shared
+        self._shared, self._service = shared, shared.plan.services[name]
+        shared.reference.on_edition.add(self._follow_edition)
         self._restarts = 0
         self._progress = ProgressWatch()
         self._stopping, self._restarting = asyncio.Event(), asyncio.Event()
@@ -60,6 +62,7 @@ class Runner:
 
     async def stop(self) -> None:
         """Stop the service and wait for its cleanup."""
+        self._shared.reference.on_edition.discard(self._follow_edition)
         self._stopping.set()
         self._restarting.set()
         self.context.failure.cancel()
@@ -78,6 +81,7 @@ class Runner:
         ctx.alarm("revocations", self._shared.verifier.crl_alarm)
         for shard in ctx.shards:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
+        findings = self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,
             state=ctx.state,
@@ -89,6 +93,8 @@ class Runner:
             pid=os.getpid(),
             version=__version__,
             restarts=self._restarts,
+            overrides=overrides_of(self._shared.plan, self.name),
+            findings=[Finding(**one._asdict()) for one in findings],
         )
 
     @property
@@ -123,7 +129,7 @@ class Runner:
 
     async def _serve(self, ctx: Context[Any]) -> None:
         ctx.data_dir.mkdir(mode=0o700, exist_ok=True)
-        service = self._shared.plan.services[self.name]
+        service = self._service
         for shard in ctx.shards:
             await shard.if_up(shard.settled())
         if not service.survives_forks:
@@ -132,6 +138,17 @@ class Runner:
                 ctx.cleanup.callback(shard.on_fork.discard, self._stop_for_fork)
         await rewind_checkpoint(ctx, service)
         await service.run(ctx)
+
+    def _follow_edition(self) -> None:
+        ctx = self.context
+        config = config_under(ctx.home.directory.edition, self._shared.plan, self.name)
+        if config == ctx.config:
+            return
+        if self._service.rereads_config:
+            ctx.config = config
+            ctx.reconfigured.set()
+        else:
+            self.restart()
 
     async def _stop_for_fork(self) -> None:
         self.restart()

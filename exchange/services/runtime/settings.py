@@ -92,12 +92,16 @@ class Placement(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """What a process runs. `settings` also has an attribute with each service's table."""
+    """What a process runs. `settings` also has an attribute with each service's table.
+
+    `explicit` has the keys that those tables set, as SERVICE.KEY.
+    """
 
     services: Mapping[str, Service]
     settings: Settings
     base: Path
     placement: Placement | None = None
+    explicit: frozenset[str] = frozenset()
 
     @property
     def web_processes(self) -> int:
@@ -128,7 +132,8 @@ def make_plan(
             raise OperatorFault(f"{source}: give both {key}.certificate_file and {key}.key_file")
         files = msgspec.structs.asdict(part).items()
         placed[key] = type(part)(**{name: str(base / path) for name, path in files if path})
-    return Plan(services, msgspec.structs.replace(settings, **placed), base)
+    explicit = frozenset(f"{name}.{key}" for name in known for key in table.get(name, ()))
+    return Plan(services, msgspec.structs.replace(settings, **placed), base, explicit=explicit)
 
 
 def apply_overrides(table: dict[str, Any], overrides: Sequence[str]) -> None:

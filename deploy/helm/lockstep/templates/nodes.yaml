@@ -18,6 +18,9 @@
     "tls" (dict "certificate_file" $cert "key_file" $key "client_ca_file" "/lockstep/keys/ca.pem" "client_crl_file" "/lockstep/keys/crl.pem")
     "cluster" (dict "kind" $node.kind "peer_listen" "0.0.0.0:7101" "nodes" $members
       "tls" (dict "cert" $cert "key" $key "ca" "/lockstep/keys/ca.pem" "crl" "/lockstep/keys/crl.pem")) }}
+  {{- if and $.Values.edition (not $own.prefix) }}
+    {{- $_ := set $config "edition" (toString $.Values.edition) }}
+  {{- end }}
   {{- with $own.s3 }}
     {{- $_ := set $config "retention" (dict "archive_url" (print . "/archive") "archive_endpoint" $.Values.s3.endpoint) }}
   {{- end }}

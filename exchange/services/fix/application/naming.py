@@ -13,6 +13,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, whole_number
+from exchange.model.editions import default_of
 from exchange.model.enums import InstrumentStatus
 from exchange.model.identity import SESSION_SCOPES, is_session_scope, session_scope
 from exchange.model.rules_version import RULES_10
@@ -65,11 +66,9 @@ class Naming:
         if min(versions, default=RULES_10) < RULES_10:
             self.form = Form()
         elif versions and not has_pending:
-            self.form = Form(
-                has_identity=True,
-                has_own_ids=ctx.config.id_scope == "session",
-                has_parties=ctx.config.keep_parties,
-            )
+            has_own_ids, has_parties = ctx.config.id_scope == "session", ctx.config.keep_parties
+            has_source = bool(default_of(ctx.home.directory.edition, "fix_order_source"))
+            self.form = Form(has_source or has_own_ids or has_parties, has_own_ids, has_parties)
         if self.form != last:
             notes.put(_FORM, list(self.form))
             if self._peer.journal.notes("order_sessions"):

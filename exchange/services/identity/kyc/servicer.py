@@ -78,6 +78,13 @@ class KycServicer(ListServicer):
                     if self._names(account_id) and self._status(account_id) in {"", APPROVED}:
                         await self._decide(account_id, PENDING, "screening", "sanctions alert")
 
+    async def follow_edition(self) -> None:
+        """An edition that turns `hold_on_hit` on also holds for the alerts that are open."""
+        while True:
+            await self._ctx.reconfigured.wait()
+            self._ctx.reconfigured.clear()
+            await self.hold_flagged()
+
     async def SubmitProfile(
         self, request: pb.SubmitProfileRequest, call: Call
     ) -> pb.SubmitProfileResponse:

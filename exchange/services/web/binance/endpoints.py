@@ -12,6 +12,7 @@ from aiohttp import web
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
+from exchange.model.editions import default_of
 from exchange.model.units import NEVER_MS, NS_PER_MS, TIMESTAMP_MAX_NS
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance.errors import futures_problem, is_futures_path
@@ -49,6 +50,10 @@ class Caller(Call):
     pairs: Pairs
     chosen_account: str = ""
     """Set for the order lists of the native API. The dialect itself cannot name an account."""
+
+    def follows_binance(self, key: str) -> bool:
+        """Whether a behaviour of the edition table is on. Strict mode has them all."""
+        return self.style.is_strict or bool(default_of(self.ctx.home.directory.edition, key))
 
     def account(self, named: str = "") -> str:
         """The account that is meant."""

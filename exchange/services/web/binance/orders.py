@@ -149,10 +149,15 @@ async def submit(call: Caller, pair: Pair, command: pb.NewOrder, *, is_named: bo
     """Place an order. If the client has named it, it may take the id of a finished one."""
     if command.tags:
         await require_tags(call, pair)
-    may_reuse = is_named and await call.gateway.rules.has_identity(call.ctx.shard_of(pair.symbol))
+    is_leg = bool(read_tags(command.tags).legs)
+    may_reuse = (
+        is_named
+        and (is_leg or call.follows_binance("binance_reuses_ids"))
+        and await call.gateway.rules.has_identity(call.ctx.shard_of(pair.symbol))
+    )
     reports = None
     try:
-        if may_reuse and not (pair.style.is_strict or read_tags(command.tags).legs):
+        if may_reuse and not (pair.style.is_strict or is_leg):
             reports = await _send_unless_spent(call, command)
         if reports is None:
             command.flags |= REUSE_ID * may_reuse

@@ -11,6 +11,7 @@ from exchange.api.v1.order_history_service_pb2 import DisplayTerms
 from exchange.client.messages import ExecutionReport, Order, Trade
 from exchange.errors import invalid
 from exchange.model.decimals import decimal_places, decimal_text
+from exchange.model.editions import default_of
 from exchange.model.enums import InstrumentStatus
 from exchange.model.instrument import Instrument
 from exchange.model.units import NS_PER_MS
@@ -252,4 +253,6 @@ class Spellings:
     def in_unit(self, unit_ns: int, *, is_futures: bool) -> Pairs:
         """The futures API is always strict."""
         is_strict = is_futures or self._ctx.records.decoded(SETTINGS, BINANCE_STRICT, bool)
-        return self._pairs[Style(bool(is_strict), unit_ns, is_futures)]
+        if is_strict is None:
+            is_strict = bool(default_of(self._ctx.home.directory.edition, BINANCE_STRICT))
+        return self._pairs[Style(is_strict, unit_ns, is_futures)]

@@ -72,6 +72,8 @@ class Reduction(OneSymbol, frozen=True):
 
 async def _check_stop(call: Caller, pair: Pair, command: pb.NewOrder, name: str) -> Json | None:
     """Refuse a stop that the market has passed, or return it if a first attempt has placed it."""
+    if not call.follows_binance("binance_checks_stops"):
+        return None
     try:
         await check_trigger(call, pair, command)
     except Problem:
@@ -97,7 +99,7 @@ async def try_out(call: Caller, params: Trial) -> Json:
     pair = await call.pairs.get(params.symbol)
     command = params.command(pair, call.account())
     check_filters(pair, command)
-    await check_trigger(call, pair, command)
+    await _check_stop(call, pair, command, "")
     if not params.compute_commission_rates:
         return {}
     return await commission_fields(call, pair, "ForOrder", ("maker", "taker"))

@@ -15,6 +15,7 @@ from exchange.client import ClientError
 from exchange.errors import OperatorFault, invalid
 from exchange.files.documents import convert, parse
 from exchange.files.text import decode
+from exchange.rpc.access.permissions import allows
 from exchange.schedule.document import Document, read_document
 from exchange.schedule.generation import generate, usual_template
 from exchange.services.runtime import Permission, require
@@ -200,7 +201,7 @@ async def apply_venue(call: Call, params: VenueChange) -> SettingChanges:
         venue = convert(params.venue, Venue)
     except OperatorFault as fault:
         raise invalid("venue", str(fault)) from None
-    return await _apply(call, Source(REQUEST, venue), params)
+    return await _apply(call, Source(REQUEST, venue, is_venue_file=True), params)
 
 
 @route("POST", "/admin/imports", Permission.VENUE_READ, body_max=UPLOAD_BYTES_MAX)
@@ -246,7 +247,8 @@ def _read(params: FileImport) -> Source:
     """The file's name only labels errors; nothing is read from this machine."""
     path, raw = Path(params.file.name), params.file.content
     if params.kind == "venue":
-        return Source(path, convert(parse(decode(raw), parse_float=Decimal), Venue))
+        venue = convert(parse(decode(raw), parse_float=Decimal), Venue)
+        return Source(path, venue, is_venue_file=True)
     if params.kind == "schedule":
         return _scheduled(path, read_document(raw))
     options: dict[str, Any] = {
@@ -274,6 +276,8 @@ async def _apply(call: Call, source: Source, params: Previewed) -> SettingChange
         raise Problem(400, "INVALID_FIELD", str(fault)) from None
     for kind in sorted({one.kind for one in changes.items}):  # so that none is refused halfway
         require(call.principal, NEEDED.get(kind, Permission.CLUSTER_ADMIN))
+    if not allows(call.principal, Permission.MARKET_CONTROL):
+        changes.listing_values = None  # they are stored with the credential of this service
     rows = [SettingChange(one.kind, one.name, one.before, one.after) for one in changes.items]
     preview_id = hashlib.sha256(msgspec.json.encode(rows, order="sorted")).hexdigest()[:16]
     if rows and params.preview_id not in {"", preview_id}:

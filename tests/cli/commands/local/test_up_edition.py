@@ -1,0 +1,21 @@
+"""`exchange up` says which edition a venue has, and sets only its first."""
+
+from __future__ import annotations
+
+from tests.cli.conftest import exchange
+
+
+def test_the_flag_sets_a_first_edition_and_changes_no_named_one(tmp_path):
+    data = ("--data", str(tmp_path / "data"))
+    up = ("up", "--detach", "--no-services", "--single", "--port", "0", *data)
+    refused = exchange(*up, "--edition", "4")
+    assert (refused.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert "choose 0.2, 0.3, 0.4" in refused.stderr
+    try:
+        assert exchange(*up).stdout.count("no edition is set") == 1
+        exchange("down", *data)
+        assert "edition 0.4" in exchange(*up, "--edition", "0.4").stdout.splitlines()
+        kept = exchange(*up, "--edition", "0.3").stdout
+        assert "0.3 WAS NOT APPLIED: this venue has edition 0.4" in kept
+    finally:
+        assert exchange("down", *data).returncode == 0
