@@ -55,6 +55,8 @@ nav:
       - trading/kafka.md
   - Running a venue:
       - venue/venue.md
+      - venue/editions.md
+      - venue/doctor.md
       - venue/administration.md
       - venue/instruments.md
       - venue/risk.md

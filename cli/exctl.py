@@ -14,6 +14,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors ar
 HERE = "cli.commands."
 TABLE = {
     "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
+    "doctor": Lazy(HERE + "operations.doctor", "doctor", "What to fix before production."),
     "edition": Lazy(HERE + "operations.edition", "edition", "The venue's defaults: show, set."),
     "capacity": Lazy(HERE + "operations.capacity", "capacity", "Memory, tables and the id window."),
     "latency": Lazy(HERE + "operations.latency", "latency", "Order latency by stage."),

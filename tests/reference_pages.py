@@ -11,6 +11,7 @@ import msgspec
 
 from cli import exchange, exctl
 from exchange.config import NodeConfig
+from exchange.model.editions import DEFAULTS, EDITIONS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
 from tests.manual.api_pages import grpc_page, python_page, rest_page
@@ -70,6 +71,8 @@ def _section(title, path, struct):
             name += ".NAME" * (typing.get_origin(declared) is dict)
             many = typing.get_origin(declared) in {tuple, list}
             nested += _section(f"`[[{name}]]`" if many else f"`[{name}]`", name, inner)
+        elif name in DEFAULTS:
+            lines.append(f"| `{field.encode_name}` | by [edition](#editions) |")
         elif default in (None, msgspec.NODEFAULT):
             lines.append(f"| `{field.encode_name}` | {'required' if field.required else 'unset'} |")
         else:
@@ -78,12 +81,29 @@ def _section(title, path, struct):
     return lines + nested
 
 
+def _editions():
+    head = ["Setting", *EDITIONS, f"Under {EDITIONS[-1]}", "Safeguard"]
+    rows = [
+        [
+            f"`{key}`",
+            *(f"`{json.dumps(x)}`" for x in row.values),
+            row.effect,
+            "yes" * row.is_safeguard,
+        ]
+        for key, row in DEFAULTS.items()
+    ]
+    about = "The defaults that depend on the venue's [edition](../venue/editions.md)."
+    table = [f"| {' | '.join(cells)} |" for cells in (head, ["---"] * len(head), *rows)]
+    return ["", "## Editions", "", about, "", *table]
+
+
 def configuration_page():
     lines = [
         "# Configuration reference",
         "",
         "Generated from the code by `make docs`. Files are TOML. Unknown keys are refused, and",
         "relative paths start at the file's folder.",
+        *_editions(),
         *_section("node.toml", "", NodeConfig),
         *_section("services.toml", "", Settings),
     ]

@@ -40,6 +40,7 @@ index_map_bytes = 2_000_000
 reflection = false
 metrics_listen = "127.0.0.1:9100"
 expected_services = ["fix"]
+edition = "0.4"
 [tracing]
 sample = 0.5
 [auth]
@@ -103,6 +104,7 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         reflection=False,
         metrics_listen="127.0.0.1:9100",
         expected_services=("fix",),
+        edition="0.4",
         tracing=TracingConfig(sample=0.5),
         auth=AuthConfig("token", "/etc/lockstep/tokens.toml", "/etc/secrets.key"),
         tls=TlsConfig(*(str(tmp_path / name) for name in ("c.pem", "k.pem", "ca.pem", "crl.pem"))),

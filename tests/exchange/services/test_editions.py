@@ -16,8 +16,9 @@ from tests.binance_rig import ETH, crypto_venue
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.test_gateway import trader
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
-from tests.service_rig import eventually, refusal, venue
+from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 from tests.web_rig import web_venue
 
 FIX = {"listen": "127.0.0.1:0"}

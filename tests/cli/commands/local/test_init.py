@@ -153,6 +153,10 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         for name in "member m0", "member m19", "operator services":
             follow(f"exctl pki issue prod/pki {name}", processes)
         trade("S499")
+        assert run("doctor").exit_code == 5
+        bands = "".join(f"S{n},10,5000\n" for n in range(499))
+        Path("bands.csv").write_text(f"Symbol,Reference,Static Band Bp\n{bands}")
+        follow("exctl instrument import bands.csv\nexctl band set S499 --dynamic-bp 500", processes)
 
         shutil.copy("n1/secrets.key", "prod")
         Path("services.toml").write_text(
@@ -170,3 +174,6 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         trade("S499")
         positions = run("--shard", "s2", "positions")
         assert re.search(r"m0 +S499 +2\b", positions.stdout), positions.output
+        follow("exctl approval require all", processes)
+        doctor = run("doctor")
+        assert doctor.exit_code == 0, doctor.output

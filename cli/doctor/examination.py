@@ -1,0 +1,62 @@
+"""Run every check on a venue. A new check is a function in one of the two lists."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Mapping
+
+from cli.doctor import market_checks, process_checks
+from cli.doctor.process_checks import Processes
+from exchange.client import AsyncClient, AuthenticationError, ClientError, PermissionDeniedError
+from exchange.client.cluster_view import ClusterView
+from exchange.model.findings import Finding
+
+PROCESS_CHECKS = (
+    process_checks.authentication,
+    process_checks.tls,
+    process_checks.health,
+    process_checks.versions,
+    process_checks.safeguards,
+    process_checks.storage,
+    process_checks.service_settings,
+)
+MARKET_CHECKS = (
+    market_checks.edition,
+    market_checks.price_protection,
+    market_checks.second_approver,
+    market_checks.limits,
+    market_checks.day_ends,
+    market_checks.withdrawals,
+)
+
+
+async def examine(client: AsyncClient, shards: Mapping[str, ClusterView]) -> list[Finding]:
+    """All findings, the serious ones first. A check that cannot run is a serious finding."""
+    found: list[Finding] = []
+    unchecked: dict[str, ClientError] = {}
+    processes = Processes(shards, [])
+    try:
+        for shard in (await client.shard_clients()).values():
+            processes.services.extend(await shard.services(absent=True))
+    except ClientError as error:
+        unchecked["services"] = error
+    results = await asyncio.gather(*(_run(check(client)) for check in MARKET_CHECKS))
+    for check, result in zip(MARKET_CHECKS, results, strict=True):
+        if isinstance(result, ClientError):
+            unchecked[check.__name__.replace("_", " ")] = result
+        else:
+            found += result
+    found += [one for examine_processes in PROCESS_CHECKS for one in examine_processes(processes)]
+    if unchecked:
+        problem = f"cannot check {', '.join(unchecked)}: {next(iter(unchecked.values())).message}"
+        found.append(Finding("unchecked", problem, "see `exctl status`, then repeat", serious=True))
+    return sorted(dict.fromkeys(found), key=lambda one: not one.serious)
+
+
+async def _run(findings: AsyncIterator[Finding]) -> list[Finding] | ClientError:
+    try:
+        return [one async for one in findings]
+    except (AuthenticationError, PermissionDeniedError):
+        raise
+    except ClientError as error:
+        return error

@@ -1,0 +1,140 @@
+"""Checks of what the nodes and services report about themselves."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.client.cluster_view import ClusterView, rules_of
+from exchange.client.messages import NodeStatus
+from exchange.model.editions import DEFAULTS
+from exchange.model.findings import Finding, some_of
+
+
+class Processes(NamedTuple):
+    """The status of each shard, under "" if there are none, and the services of all."""
+
+    shards: Mapping[str, ClusterView]
+    services: list[ServiceStatus]
+
+    @property
+    def nodes(self) -> dict[str, NodeStatus]:
+        """The nodes with a market that answered, as NODE or SHARD/NODE."""
+        own = ((name, one.nodes[0]) for name, view in self.shards.items() for one in view.answers)
+        return {_named(shard, node): node for shard, node in own if node.engine}
+
+
+def _named(shard: str, node: NodeStatus) -> str:
+    return f"{shard}/{node.name}".removeprefix("/")
+
+
+def authentication(venue: Processes) -> Iterator[Finding]:
+    """Every node asks for credentials."""
+    if any(one.auth_mode == "open" for view in venue.shards.values() for one in view.answers):
+        yield Finding(
+            "authentication",
+            "there is no authentication: whoever can connect acts as any member or operator",
+            "restart with `exchange up --auth`, or make a cluster with `exchange init`",
+            serious=True,
+        )
+
+
+def tls(venue: Processes) -> Iterator[Finding]:
+    """Nodes and the web service encrypt their connections."""
+    if plain := [name for name, node in venue.nodes.items() if not node.tls]:
+        yield Finding(
+            "tls",
+            f"the API has no TLS on {some_of(plain)}",
+            "make a cluster with `exchange init`, or set [tls] in each node.toml",
+            serious=True,
+        )
+    if any(one.endpoints.get("http", "").startswith("http:") for one in venue.services):
+        yield Finding(
+            "tls",
+            "the console and REST have no TLS, and listen only on loopback",
+            "set [tls] in services.toml, unless a proxy on that host provides it",
+        )
+
+
+def health(venue: Processes) -> Iterator[Finding]:
+    """Everything runs, without alarms."""
+    start = "start it, or see its log"
+    for shard, view in venue.shards.items():
+        for endpoint in sorted(view.errors):
+            yield Finding("health", f"the node at {endpoint} does not answer", start, serious=True)
+        for node in view.nodes:
+            for alarm in () if node.endpoint in view.errors else node.alarms:
+                problem = f"node {_named(shard, node)}: {alarm}"
+                yield Finding("health", problem, "remove the alarm's cause")
+    running = {one.name for one in venue.services if one.state == "running"}
+    for one in venue.services:
+        if one.state in {"failed", "lost", "absent"}:
+            problem = "; ".join([f"service {one.name} is {one.state}", *one.alarms])
+            yield Finding("health", problem, start, serious=one.name not in running)
+        else:
+            for alarm in one.alarms:
+                yield Finding("health", f"service {one.name}: {alarm}", "remove the alarm's cause")
+
+
+def versions(venue: Processes) -> Iterator[Finding]:
+    """An upgrade has been finished."""
+    for shard, view in venue.shards.items():
+        if (node := view.foremost) and node.engine and (rules := rules_of(node))[0] < rules[1]:
+            yield Finding(
+                "rules",
+                f"{shard or 'the market'} runs rules version {rules[0]}, not {rules[1]}",
+                "exctl cluster upgrade" + (f" --shard {shard}" if shard else ""),
+                serious=True,
+            )
+    releases = {node.version for node in venue.nodes.values()}
+    releases |= {one.version for one in venue.services if one.state in {"running", "standby"}}
+    if len(releases) > 1:
+        yield Finding(
+            "releases",
+            f"releases {some_of(releases)} run together, and an older one may lack safeguards",
+            "restart every node and service on the newest release",
+            serious=True,
+        )
+
+
+def turned_off(overrides: Mapping[str, str], fix: str) -> Iterator[Finding]:
+    """The safeguards among some explicit settings that do not have the recommended value."""
+    for key, text in sorted(overrides.items()):
+        if (row := DEFAULTS.get(key)) and row.is_safeguard and json.loads(text) != row.values[-1]:
+            problem = f"{key} = {text} turns a safeguard off: {row.effect}"
+            yield Finding("safeguard", problem, fix, serious=True)
+
+
+def safeguards(venue: Processes) -> Iterator[Finding]:
+    """No configuration file overrides a safeguard of the edition."""
+    for name, node in venue.nodes.items():
+        yield from turned_off(node.overrides, f"remove it from node.toml, and restart {name}")
+    for one in venue.services:
+        if one.state != "lost":
+            fix = f"remove it from services.toml, and restart the {one.name} service"
+            yield from turned_off(one.overrides, fix)
+
+
+def storage(venue: Processes) -> Iterator[Finding]:
+    """The log has a second copy, and is encrypted."""
+    if any(view.answers and view.register is None for view in venue.shards.values()):
+        yield Finding(
+            "replication",
+            "a single node keeps the only copy of the log, and cannot fail over",
+            "make a cluster with `exchange init`; `exctl backup` moves the data to it",
+        )
+    if plain := [name for name, node in venue.nodes.items() if not node.encrypted]:
+        yield Finding(
+            "encryption",
+            f"the data of {some_of(plain)} is not encrypted",
+            "run `exctl encryption enable` on each while it is stopped, or encrypt its disk",
+        )
+
+
+def service_settings(venue: Processes) -> Iterator[Finding]:
+    """What each service finds in its own configuration."""
+    for service in venue.services:
+        for one in () if service.state == "lost" else service.findings:
+            yield Finding(one.check, one.problem, one.fix, one.serious)

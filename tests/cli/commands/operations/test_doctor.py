@@ -1,0 +1,68 @@
+"""`exctl doctor` finds what is unsafe, and its fixes make the findings go."""
+
+from __future__ import annotations
+
+import json
+
+from exchange.config.node_config import OuchConfig
+from tests.exchange.services.audit.rig import exctl
+from tests.service_rig import venue
+from tests.shard_rig import sharded
+
+
+async def serious(v, *options):
+    found = {}
+    for one in json.loads(await exctl(v, *options, "-o", "json", "doctor", code=5))["findings"]:
+        assert one["fix"]
+        if one["serious"]:
+            found[one["check"]] = found.get(one["check"], "") + one["problem"]
+    return found
+
+
+async def test_each_fix_removes_its_finding(tmp_path):
+    async with venue(tmp_path) as v:
+        found, stay = await serious(v), {"authentication", "tls"}
+        assert found.keys() - stay == {
+            *("edition", "price-protection", "second-approver", "account-limits")
+        }
+        assert found["price-protection"].endswith("ABC, BTC-USD, XYZ")
+        assert "fix: exctl edition set 0.4" in await exctl(v, "doctor", code=5)
+        for line in (
+            "edition set 0.4",
+            "band set ABC --dynamic-bp 500",
+            "instrument update XYZ --static-band-bp 1000",
+            "matching set BTC-USD --limit-band-bp 500",
+            *(f"limits set {x} {x} --type cash" for x in ("alice", "bob", "mm1", "mm2")),
+            "approval require all",
+        ):
+            await exctl(v, *line.split())
+        assert (await serious(v)).keys() == stay
+
+
+async def test_safeguards_that_are_turned_off_are_found_in_every_file(tmp_path):
+    node = {"edition": "0.4", "ouch": OuchConfig(strict=False, day_events=False)}
+    config = {"identity": {"hold_on_hit": False}, "funding": {"sandbox": True}}
+    async with venue(tmp_path, "identity", "funding", secure=True, node=node, config=config) as v:
+        await v.admin.require_cash_accounts(False)
+        (token := tmp_path / "auditor.token").write_text(await v.user_token("audit", "auditor"))
+        found = await serious(v, "--token-file", token)
+        assert found.keys() == {
+            "safeguard",
+            "sandbox",
+            "tls",
+            "price-protection",
+            "second-approver",
+        }
+        for key in ("cash_accounts", "ouch.strict", "identity.hold_on_hit"):
+            assert f"{key} = false" in found["safeguard"]
+        assert "day_events" not in found["safeguard"]
+        token.write_text("alice-token")
+        await exctl(v, "--token-file", token, "doctor", code=4)
+        assert not (await v.client("alice").status()).nodes[0].overrides
+
+
+async def test_a_shard_that_is_down_is_not_taken_for_sound(tmp_path):
+    async with sharded(tmp_path) as v:
+        assert "XYZ" in (await serious(v))["price-protection"]
+        await v.stop_shard("s2")
+        assert {"health", "unchecked", "tls"} <= (await serious(v, "--timeout", 1)).keys()
