@@ -17,6 +17,8 @@ from contextlib import AsyncExitStack
 from itertools import cycle
 from pathlib import Path
 
+import click
+
 from cli.local.demo_market import SIDES, TAKE_DOLLARS, Prices
 from cli.local.demo_venue import MAKERS, TAKERS
 from exchange.client import AsyncClient, Command, new_order
@@ -36,6 +38,7 @@ TRADES = 4
 """Of one candle and instrument."""
 
 MINUTE_VOLATILITY = 5e-4
+PROGRESS_LINES = 4
 
 
 def backdate() -> None:
@@ -73,7 +76,10 @@ async def trade_the_past(endpoints: str, instruments: list[Instrument]) -> None:
             sessions.append(await stack.enter_async_context(client.order_session()))
         # In one round trip, a member takes what the one before has posted, and posts for the next.
         turns, takes = cycle(sessions), list[Command]()
-        for age_min, posts, next_takes in reversed(list(_walk_back(prices))):
+        steps = list(_walk_back(prices))
+        for done, (age_min, posts, next_takes) in enumerate(reversed(steps)):
+            if done % math.ceil(len(steps) / PROGRESS_LINES) == 0:
+                click.echo(f"demo: trading the past days, {done / len(steps):.0%}", err=True)
             await next(turns).send(takes + posts)
             _set_lag(Path(path), time.monotonic_ns() - begun + age_min * 60 * NS_PER_S)
             takes = next_takes
