@@ -11,6 +11,7 @@ from typing import Any
 from cli.local import local_auth
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
 from cli.local.paper_venue import MARK_FILE
+from cli.local.ports import FREE_PORTS_FILE
 from cli.local.service_process import CONFIG_FILE
 from cli.local.shard_files import services_root
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
@@ -32,6 +33,7 @@ from exchange.services.backup.files import NamedContent, read_tree
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.definition import service_names
+from exchange.services.runtime.listeners import PORTS_FILE
 from exchange.services.runtime.settings import Settings
 from storage.durable import fsync_directory
 from storage.encryption.keyring import master_for
@@ -110,6 +112,13 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
     skipped = {*external, f"{SERVICES}/instance"}  # a restored copy is another process
     yield from (one for one in read_tree(SERVICES, directory) if one[0] not in skipped)
     yield from read_tree(RESTORED_CONFIG, config)
+
+
+def use_free_ports(data: Path) -> None:
+    """Keep a restored venue off the usual ports, and off those of the original's services."""
+    (data / FREE_PORTS_FILE).touch()
+    for remembered in (data / SERVICES).glob(f"*/{PORTS_FILE}"):
+        remembered.unlink()
 
 
 def restore(

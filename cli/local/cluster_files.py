@@ -14,7 +14,14 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from cli.local.ports import LOOPBACK, PORT_LAST, can_bind, free_ports
+from cli.local.ports import (
+    FREE_PORTS_FILE,
+    LOOPBACK,
+    PORT_LAST,
+    can_bind,
+    free_node_ports,
+    free_ports,
+)
 from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
@@ -189,6 +196,8 @@ def lay_out(
                 (partial / name).replace(data / name)
         else:
             partial.replace(data)
+        if port == 0:
+            (data / FREE_PORTS_FILE).touch()
     except OSError as error:
         raise DataDirectoryAccessError(data, str(error)) from error
     finally:
@@ -252,7 +261,7 @@ def _identity_files(name: str) -> tuple[tuple[str, str], ...]:
 
 def _ports(port: int, count: int) -> list[int]:
     if port == 0:
-        return free_ports(2 * count)
+        return free_node_ports(count) + free_ports(count)
     ports = [port + number for number in range(count)]
     ports += [port + PEER_OFFSET + number for number in range(count)]
     beyond = ports[-1] - PORT_LAST

@@ -15,6 +15,9 @@ PORT_ATTEMPTS = 100
 EPHEMERAL_FIRST = 32_768
 """Linux's default, for where it cannot be read."""
 
+FREE_PORTS_FILE = "free-ports"
+"""Marks a data directory that was laid out or restored with --port 0, which is then its default."""
+
 _given: deque[int] = deque(maxlen=2_000)
 """The ports handed out last. Their servers may not listen yet, so a probe would find them free."""
 
@@ -22,6 +25,19 @@ _given: deque[int] = deque(maxlen=2_000)
 def free_port() -> int:
     """A port of the loopback that nothing uses now. Raises OSError if none is found."""
     return free_ports(1)[0]
+
+
+def free_node_ports(count: int) -> list[int]:
+    """As `free_ports`, and each node's automatic OUCH port is free too."""
+    from exchange.config.node_config import OUCH_OFFSET
+
+    found: list[int] = []
+    while len(found) < count:
+        port = free_port()
+        if (ouch := port + OUCH_OFFSET) <= PORT_LAST and ouch not in _given and can_bind(ouch):
+            _given.append(ouch)
+            found.append(port)
+    return found
 
 
 def free_ports(count: int) -> list[int]:

@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import click
+
 from cli.local.demo_settings import DEMO_SERVICES
 from cli.local.local_auth import SERVICES, has_auth, token_path
 
@@ -39,7 +41,9 @@ class ServiceProcess:
         per_shard: bool = False,
         demo: bool = False,
         config: Path | None = None,
+        free_ports: bool = False,
     ) -> None:
+        self._free_ports = free_ports
         self._config = config or data / CONFIG_FILE
         self._per_shard, self._is_demo = per_shard, demo
         self._data, self._environment, self._enabled = data, environment, enabled
@@ -51,6 +55,8 @@ class ServiceProcess:
         """Wait until the services run or have failed. Either way the market stays up."""
         self._forget()
         if self._enabled:
+            if self._is_demo and not self._per_shard:
+                click.echo("demo: starting the services", err=True)
             self._task = asyncio.create_task(self._supervise(endpoints), name="services")
             try:
                 await asyncio.wait_for(self._started.wait(), START_S if wait else 0)
@@ -96,6 +102,7 @@ class ServiceProcess:
         command = [sys.executable, "-P", "-m", "cli.exchange", "service", "run"]
         command += ["--endpoints", endpoints, "--data", str(data / DATA_DIR)]
         command += ["--supervised", str(data / SERVICES_FILE)]
+        command += ["--set", "free_ports=true"] if self._free_ports else []
         command += ["--token-file", str(token_path(data, SERVICES))] if has_auth(data) else []
         command += ["--per-shard"] if self._per_shard else []
         if self._is_demo and not any((data / name).exists() for name in (CONFIG_FILE, DATA_DIR)):

@@ -13,7 +13,7 @@ import msgspec
 
 from cli.local.cluster_files import PKI_DIR, LocalNode, PortTaken, is_cluster
 from cli.local.local_exchange import LOG_FILE
-from cli.local.ports import PORT_LAST, free_ports
+from cli.local.ports import FREE_PORTS_FILE, PORT_LAST, free_node_ports
 from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
@@ -105,7 +105,8 @@ def lay_out_shards(
 ) -> None:
     """Create the layout, or extend it. Raises PortTaken, OperatorFault or OSError."""
     rows: list[Row] = []
-    if is_sharded(data):
+    is_new = not is_sharded(data)
+    if not is_new:
         layout = read_layout(data)
         rows, single = layout.shards, layout.single
         port = rows[0].port if port else 0
@@ -113,7 +114,7 @@ def lay_out_shards(
         raise OperatorFault(f"{data} is not empty and holds no shards; choose a new directory")
     if len(rows) >= count:
         return
-    drawn = free_ports(count) if single and not port else [0] * count
+    drawn = free_node_ports(count) if single and not port else [0] * count
     for index in range(len(rows), count):
         block, place = divmod(index, SHARDS_PER_BLOCK)
         own = port + PORT_BLOCK * block + PORT_STEP * place if port else drawn[index]
@@ -123,6 +124,8 @@ def lay_out_shards(
     data.mkdir(parents=True, exist_ok=True)
     text = json.dumps(msgspec.to_builtins(Layout(single, rows)))
     write_durably(data / SHARDS_FILE, f"{text}\n".encode())
+    if is_new and port == 0:
+        (data / FREE_PORTS_FILE).touch()
 
 
 def command_of(shard: LocalShard, layout: Layout) -> list[str]:

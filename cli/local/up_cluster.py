@@ -102,6 +102,7 @@ def run_cluster(
         enabled=with_services,
         demo=demo_seed is not None,
         config=paper.follow if paper else None,
+        free_ports=port == 0,
     )
     try:
         return asyncio.run(

@@ -76,7 +76,9 @@ def run_shards(
         click.echo(f"exchange: {error}", err=True)
         return exit_codes.REFUSED
     move_in(log, data)
-    venue = LocalVenue(data, with_services=with_services, demo=demo_seed is not None)
+    venue = LocalVenue(
+        data, with_services=with_services, demo=demo_seed is not None, free_ports=port == 0
+    )
     try:
         return asyncio.run(venue.run(demo_seed, bare=bare, edition=edition))
     finally:
@@ -87,12 +89,19 @@ def run_shards(
 class LocalVenue:
     """The shards, the mirror and the services of one data directory."""
 
-    def __init__(self, data: Path, *, with_services: bool, demo: bool = False) -> None:
+    def __init__(
+        self, data: Path, *, with_services: bool, demo: bool = False, free_ports: bool = False
+    ) -> None:
         self._data = data
         self._shards = [WatchedShard(shard, data) for shard in local_shards(data)]
         self._services = [
             ServiceProcess(
-                path, environment(), enabled=with_services, per_shard=path is not data, demo=demo
+                path,
+                environment(),
+                enabled=with_services,
+                per_shard=path is not data,
+                demo=demo,
+                free_ports=free_ports,
             )
             for path in (data, *(one.shard.data for one in self._shards[1:]))
         ]

@@ -58,6 +58,7 @@ def run_single(
         enabled=with_services,
         demo=demo_seed is not None,
         config=paper.follow if paper else None,
+        free_ports=port == 0,
     )
     tasks: list[asyncio.Task[None]] = []
 

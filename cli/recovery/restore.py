@@ -75,6 +75,8 @@ class Restore(NamedTuple):
                 root = new if name == names[0] else places[name]
                 self._local_services(name, root, tables[name])
                 self._mark_fix(name, Stores(tables[name], root, root / DATA_DIR), loads)
+                if port == 0:
+                    backups.use_free_ports(root)
             self._load(loads)
             last = {MARKER_FILE, SHARDS_FILE, "nodes"}  # what makes it startable
             for path in sorted(new.iterdir(), key=lambda one: one.name in last):

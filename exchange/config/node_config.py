@@ -30,6 +30,7 @@ from exchange.model.editions import default_of, keys_of_table, parse_edition
 
 MEMBER_RATE = 10_000
 """Far above what members need, and an hour of it still fits into the memory of a node."""
+OUCH_OFFSET = 200
 SECRETS_KEY_FILE = "secrets.key"
 
 BACKDATE_VARIABLE = "LOCKSTEP_DEMO_LAG_FILE"

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from cli.framework import exit_codes
 from cli.framework.params import EDITION, NUMBER, Whole
@@ -16,6 +17,7 @@ from cli.local.local_auth import has_auth, local_token, turn_on_auth
 from cli.local.local_edition import settle_edition, without_edition
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
 from cli.local.paper_venue import PaperVenue
+from cli.local.ports import FREE_PORTS_FILE
 from cli.local.service_process import services_notice
 from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
 from exchange.model.shard_transfer import SHARDS_MAX
@@ -37,7 +39,8 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
     type=Whole(0, 65535),
     default=DEFAULT_PORT,
     show_default=True,
-    help="First API port on 127.0.0.1; peers use PORT+100 and up. 0 picks free ports.",
+    help="First API port on 127.0.0.1; peers use PORT+100 and up. 0 picks free ports, for the "
+    "services too.",
 )
 @click.option("--single", is_flag=True, help="One node instead of a cluster of four.")
 @click.option(
@@ -103,6 +106,7 @@ def up_command(
         raise click.UsageError("--demo trades the demo instruments; leave --no-demo-setup out")
     from cli.local.detached import detach as run_detached
 
+    port = _port_of(data, port)
     shards = _shard_count(data, shards, single=single)
     if not shards:
         _refuse_the_other_form(data, single=single)
@@ -136,10 +140,16 @@ def up_command(
         from cli.local.demo_history import backdate
         from exchange.model.editions import NEWEST_EDITION
 
+        click.echo("demo: starting the nodes", err=True)
         backdate()
         edition = edition or NEWEST_EDITION
     demo_seed, bare = seed if demo else None, no_demo_setup or bool(paper)
     sys.exit(run(data, port, demo_seed=demo_seed, bare=bare, log=detached_log, edition=edition))
+
+
+def _port_of(data: Path, port: int) -> int:
+    is_default = click.get_current_context().get_parameter_source("port") is ParameterSource.DEFAULT
+    return 0 if is_default and (data / FREE_PORTS_FILE).exists() else port
 
 
 def _report_running(data: Path, already: Running, edition: str | None, *, auth: bool) -> int:

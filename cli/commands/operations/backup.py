@@ -113,7 +113,7 @@ def verify(app: App, directory: Path, encryption_key: str) -> None:
     "--port",
     type=click.IntRange(0, 65535),
     default=DEFAULT_PORT,
-    help="First port of --cluster; 0 takes free ones.",
+    help="First port of --cluster. 0 takes free ones, also for one node and the services.",
 )
 @click.option("--cluster-id", default="", help="For one node of a new cluster on several hosts.")
 @click.option("--to-seq", type=click.IntRange(1), help="Stop after the entry with this event.")
@@ -172,6 +172,8 @@ def restore(
             )
         except (PortTaken, InvariantViolation) as error:
             raise BackupError(f"nothing was restored: {error}") from error
+        if port == 0:
+            backups.use_free_ports(data)
     facts = {"data": str(data), **done._asdict(), "time_ns": str(done.time_ns)}
     cells = {"log index": done.log_index, "seq": done.seq, "time": show_time(done.time_ns)}
     app.output.record(facts, {**cells, "state digest": done.state_digest})

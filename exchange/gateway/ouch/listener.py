@@ -6,7 +6,7 @@ import asyncio
 from functools import partial
 
 from exchange.config.address import is_loopback, join_address, parse_address
-from exchange.config.node_config import NodeConfig
+from exchange.config.node_config import OUCH_OFFSET, NodeConfig
 from exchange.errors import OperatorFault, Overloaded
 from exchange.gateway.ouch.connection import RUN, Connection
 from exchange.gateway.ouch.fanout import Fanout
@@ -20,7 +20,6 @@ from exchange.rpc.access.tls_context import renewing_context
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 
-AUTO_OFFSET = 200
 PORT_MAX = 65_535
 MEMBER_SESSIONS_MAX = 32
 HANDSHAKE_S = 5.0
@@ -56,7 +55,7 @@ class OuchListener:
         """Listen. Raises OperatorFault."""
         listen, tls = self.config.ouch.listen, renewing_context(self.config.tls)
         if listen == "auto":
-            host, ports = "127.0.0.1", [min(api_port + AUTO_OFFSET, PORT_MAX), 0]
+            host, ports = "127.0.0.1", [min(api_port + OUCH_OFFSET, PORT_MAX), 0]
         else:
             host, port = parse_address("ouch.listen", listen)
             ports = [port]

@@ -116,7 +116,9 @@ class Context(Clients, Generic[C]):
         self.failure: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
         self._shared = shared
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._ports = listeners.RememberedPorts(self.data_dir / "ports.json")
+        self._ports = listeners.RememberedPorts(
+            self.data_dir / listeners.PORTS_FILE, free_ports=self.settings.free_ports
+        )
 
     @property
     def connected(self) -> bool:

@@ -15,6 +15,7 @@ from exchange.services.runtime.settings import Settings
 
 LOOPBACK = "127.0.0.1"
 BACKLOG = 1024
+PORTS_FILE = "ports.json"
 
 
 def checked_address(key: str, text: str, settings: Settings, *, is_open: bool) -> tuple[str, int]:
@@ -59,8 +60,8 @@ def advertised(host: str, port: int, settings: Settings) -> str:
 class RememberedPorts:
     """Default listeners keep their ports over restarts, so that clients can reconnect."""
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    def __init__(self, path: Path, *, free_ports: bool = False) -> None:
+        self._path, self._free_ports = path, free_ports
         self._count = 0
         self._ports: dict[str, int] = {}
         with suppress(OSError, ValueError):  # only a preference
@@ -70,6 +71,8 @@ class RememberedPorts:
         """Listen on loopback: on the port of last time, else the usual one, else any."""
         self._count += not usual_port
         key = str(usual_port or f"free-{self._count}")
+        if usual_port and self._free_ports:
+            key, usual_port = f"instead-of-{usual_port}", 0
         listener = bind(LOOPBACK, self._ports.get(key, usual_port), or_any=True)
         if self._ports.get(key) != (port := listener.getsockname()[1]):
             self._ports[key] = port

@@ -43,6 +43,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         advertise_host: the name under which clients reach this host; "" = the listening address.
         metrics_listen: HOST:PORT of /metrics and /healthz; "" = none.
         grpc_listen: HOST:PORT of a service's gRPC API, by service; default: a free loopback port.
+        free_ports: a listener without a configured address takes a free port instead of its usual
+            one, and keeps it. `exchange up --port 0` sets this.
         database_timeout_s: a write fails once PostgreSQL is silent for this long, a query after 4
             times and a migration after 40 times as long.
         companions: a process that runs `web` or `fix` also runs `orders`, which they ask for fills
@@ -70,6 +72,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cluster: ClusterAccess = ClusterAccess()
     tls: TlsConfig = TlsConfig()
     tracing: TracingConfig = TracingConfig()
+    free_ports: bool = False
 
 
 class Placement(NamedTuple):
