@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 import pytest
 
+from tests.effort import THOROUGH
 from tests.tidy_source import PACKAGES
 
 ROOT = Path(__file__).parents[1]
@@ -41,7 +42,8 @@ def given_tree(release):
 
 
 def released_tree(release):
-    return given_tree(release) or _built_tree(release, "0")
+    """Its Python engine gives the same bytes, so only a thorough run compiles the native one."""
+    return given_tree(release) or _built_tree(release, "0" if THOROUGH else None)
 
 
 def optimised_tree(release):
@@ -57,7 +59,7 @@ def _is_optimised(tree):
 
 
 def _built_tree(release, level):
-    commit, suffix = RELEASES[release].commit, "" if level == "0" else f"-O{level}"
+    commit, suffix = RELEASES[release].commit, f"-O{level}" if level else "-python"
     tree = ROOT / "build" / f"release-{commit[:7]}-{sys.implementation.cache_tag}{suffix}"
     tree.parent.mkdir(exist_ok=True)
     with tree.with_suffix(".lock").open("w") as lock:
@@ -86,11 +88,16 @@ def _build(commit, tree, level):
         work = Path(temporary, "tree")
         work.mkdir()
         subprocess.run(["tar", "x"], cwd=work, input=archive.stdout, check=True)
-        setup = work / "setup.py"
-        # Level 0 builds minutes faster. 0.1.0 has a literal, later releases a variable.
-        setup.write_text(setup.read_text().replace('"-O3"', f'"-O{level}"'))
-        build = [sys.executable, setup, "-q", "build_ext", "-i"]
-        subprocess.run(build, cwd=work, env=os.environ | {"LOCKSTEP_OPTIMIZE": level}, check=True)
+        if level:
+            _compile(work, level)
         for package in PACKAGES:  # the released processes write no bytecode themselves
             compileall.compile_dir(work / package, quiet=1)
         work.rename(tree)
+
+
+def _compile(tree, level):
+    setup = tree / "setup.py"
+    # Level 0 builds minutes faster. 0.1.0 has a literal, later releases a variable.
+    setup.write_text(setup.read_text().replace('"-O3"', f'"-O{level}"'))
+    build = [sys.executable, setup, "-q", "build_ext", "-i"]
+    subprocess.run(build, cwd=tree, env=os.environ | {"LOCKSTEP_OPTIMIZE": level}, check=True)

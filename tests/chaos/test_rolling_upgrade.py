@@ -20,6 +20,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 WAIT_S = 60
 
 
+def has_older_rules(release):
+    return RELEASES[release].rules < NEWEST_RULES
+
+
 async def restart(cluster, name, serve):
     process = cluster.processes[name]
     process.kill()
@@ -42,10 +46,10 @@ async def upgrade_all_but_n1(release, bent):
         await restart(cluster, name, SERVE)
     await lead_from(cluster, "n2")
     async with cluster.operator(WAIT_S) as operator:
-        with pytest.raises(
-            ClientError, match=f"n1 supports only version {RELEASES[release].rules}"
-        ):
-            await operator.upgrade_rules()
+        if has_older_rules(release):
+            refusal = f"n1 supports only version {RELEASES[release].rules}"
+            with pytest.raises(ClientError, match=refusal):
+                await operator.upgrade_rules()
         await operator.create_snapshot()
 
 
@@ -58,7 +62,7 @@ async def upgrade_the_rest_and_activate(release, bent):
         await restart(bent.cluster, name, SERVE)
     async with bent.cluster.operator(WAIT_S) as operator:
         assert (await operator.status()).nodes[0].rules_version == RELEASES[release].rules
-        assert (await operator.upgrade_rules()).changed
+        assert (await operator.upgrade_rules()).changed == has_older_rules(release)
         assert (await operator.status()).nodes[0].rules_version == NEWEST_RULES
         assert not (await operator.upgrade_rules()).changed
 
@@ -83,10 +87,9 @@ async def keep_the_old_build_out(release, bent):
 def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_path, release):
     steps = (upgrade_all_but_n1, roll_n2_back, upgrade_the_rest_and_activate)
     faults = [Fault(step.__name__, partial(step, release), nothing) for step in steps]
-    faults += [
-        FAULTS["kill_primary"],
-        Fault("old build", partial(keep_the_old_build_out, release), nothing),
-    ]
+    faults.append(FAULTS["kill_primary"])
+    if has_older_rules(release):
+        faults.append(Fault("old build", partial(keep_the_old_build_out, release), nothing))
     summary = cluster_run.run(
         tmp_path, seed=1, faults=faults, tell=print, serve=released_serve(release)
     )
