@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import socket
 from contextlib import contextmanager
@@ -13,7 +12,7 @@ import pytest
 from cli.local.ports import free_port
 from tests.backtest_rig import BOOK, lobster
 from tests.cli.conftest import Up, exchange, own_settings, run  # noqa: F401 - a fixture
-from tests.service_rig import eventually
+from tests.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -45,12 +44,12 @@ def listening(data):
 def published(data):
     """The ports in services.json, once the venue listens on all."""
 
-    async def look():
+    def look():
         listed = json.loads((data / "services.json").read_text())
         ports = {name: int(listed.get(name, ":0").rpartition(":")[2]) for name in LISTENERS}
         return {*ports.values()} <= listening(data) and ports
 
-    return asyncio.run(eventually(look))
+    return until(look)
 
 
 @pytest.mark.parametrize(
