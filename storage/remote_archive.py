@@ -49,7 +49,8 @@ class RemoteArchive:
             import boto3  # noqa: PLC0415 - optional
             from botocore import config, exceptions  # noqa: PLC0415 - optional
         except ImportError as error:
-            raise ArchiveError("S3 needs: pip install 'lockstep-exchange[s3]'") from error
+            install = f"{sys.executable} -m pip install 'lockstep-exchange[s3]'"
+            raise ArchiveError(f"S3 needs: {install}") from error
         self._errors = (exceptions.BotoCoreError, exceptions.ClientError, ValueError)
         patience = config.Config(connect_timeout=5, retries={"total_max_attempts": 2})
         with self._translated():

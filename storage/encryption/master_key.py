@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import os
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -121,7 +122,8 @@ class TokenKey:
         try:
             import pkcs11  # noqa: PLC0415 - optional
         except ImportError as error:
-            raise _unavailable(self.source, "pip install 'lockstep-exchange[pkcs11]'") from error
+            install = f"{sys.executable} -m pip install 'lockstep-exchange[pkcs11]'"
+            raise _unavailable(self.source, install) from error
         try:
             pin = Path(self._uri["pin-source"].removeprefix("file:")).read_text("utf-8-sig").strip()
             library = pkcs11.lib(self._uri["module-path"])
