@@ -56,15 +56,23 @@ def candle(bar: Bar) -> pb.Candle:
 
 
 def statistics(market: Products, instrument: Instrument, since_ns: int) -> pb.MarketStatistics:
-    """Statistics of the trading day, and from the second that holds `since_ns`."""
+    """Statistics of the trading day, and from the second that holds `since_ns`.
+
+    The last price is adjusted for corporate actions exactly as the high and the low are.
+    """
     number = instrument.instrument_id
-    return pb.MarketStatistics(
+    found = pb.MarketStatistics(
         symbol=instrument.symbol,
         day=candle(market.tape.since(number, market.state.day_start_ns)),
         rolling=candle(market.tape.since(number, max(since_ns - since_ns % SECOND, 0))),
         previous_close=instrument.reference_price,
         quote=quote(market, instrument),
     )
+    close = found.rolling.close or found.day.close
+    if not close and market.tickers[number].mark:  # no trade since a corporate action
+        close = market.tape.adjusted_close(number)
+    found.quote.last_price = close or found.quote.last_price
+    return found
 
 
 def queues_of(market: PublicMarket) -> OrderQueues:

@@ -22,7 +22,7 @@ from exchange.feeds.read_scheduler import Turns
 from exchange.feeds.records import UnreadableRecord, decode_record
 from exchange.model.auction_event import IndexChanged
 from exchange.model.batch import EventBatch, having, raws_of, runs_of
-from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.corporate_action import InstrumentSplit, LastPriceAdjusted
 from exchange.model.dark import is_dark
 from exchange.model.decimals import INT64_MAX
 from exchange.model.enums import AssetClass, ExecType, Side
@@ -51,7 +51,14 @@ EXEC_TYPES = {
     EventKind.TRADE_BUSTED.value: ExecType.TRADE_CANCEL.value,
     EventKind.TRADE_CORRECTED.value: ExecType.TRADE_CORRECT.value,
 }
-_RARE = kinds_of(InstrumentSplit, RecordChanged, TradingDayChanged, IndexChanged, InstrumentChanged)
+_RARE = kinds_of(
+    InstrumentSplit,
+    LastPriceAdjusted,
+    RecordChanged,
+    TradingDayChanged,
+    IndexChanged,
+    InstrumentChanged,
+)
 _MARKS = kinds_of(MarkChanged)
 _BBO = ("bid_price", "bid_qty", "ask_price", "ask_qty")
 _PRINT = ("trade_id", "price", "qty", "aggressor", "buy.flags")
@@ -236,6 +243,11 @@ class Products(PublicMarket):
                     | IndexChanged(instrument_id=number, price=price)
                 ):
                     self.tickers[number].last = price, self.tickers[number].last[1]
+                    self._restate(number)
+                case LastPriceAdjusted(instrument_id=number, last_price=price):
+                    ticker = self.tickers[number]
+                    # Indices keep the former price until the adjustment changes their divisors.
+                    ticker.mark, ticker.last = self.mark(number), (price, ticker.last[1])
                     self._restate(number)
                 case RecordChanged(record=record) if record.namespace == indices.NAMESPACE:
                     if event.deleted:

@@ -201,6 +201,11 @@ class Tape:
             return merged(start, (self._adjusted(number, *pair, factors) for pair in bars))
         return merged(start, (bar for _, bar in bars))
 
+    def adjusted_close(self, number: int) -> int:
+        """The newest lit price, adjusted for the corporate actions since; 0 if there is none."""
+        bar = next(self.bars(number, MINUTE, 0, TIMESTAMP_MAX_NS, backwards=True), None)
+        return self._adjusted(number, MINUTE, bar, self._factors(number)).close if bar else 0
+
     def last(self, number: int) -> tuple[int, int]:
         """Price and quantity of the newest lit trade that stands; zeros if there is none."""
         row = self._db.execute(

@@ -54,13 +54,20 @@ async def parts_between(
     end: int,
     *,
     basis: CandleBasis = CANDLE_BASIS_UNSPECIFIED,
+    adjusted: bool = False,
 ) -> list[Bar]:
     """The candles of the market data service in a half-open range."""
     bars: list[Bar] = []
     start = max(start, 1)  # 0 would mean the newest
     while start < end:
         rows = await client.candles(
-            pair.symbol, interval.part, start_ns=start, end_ns=end, limit=PAGE, basis=basis
+            pair.symbol,
+            interval.part,
+            start_ns=start,
+            end_ns=end,
+            limit=PAGE,
+            basis=basis,
+            adjusted=adjusted,
         )
         bars += map(_bar, rows[bool(bars) :])  # a page begins with the last row of the one before
         if len(bars) > PARTS_MAX:

@@ -112,7 +112,8 @@ async def trading_day_ticker(call: Caller, params: TradingDay) -> object:
     day, rows = Interval.of("1d", str(params.time_zone)), []
     start = day.start_ns(day.number(time.time_ns()))
     for pair in await params.named(call):
-        bar = merged(start, await parts_between(call.ctx.reader, pair, day, start, start + DAY))
+        parts = await parts_between(call.ctx.reader, pair, day, start, start + DAY, adjusted=True)
+        bar = merged(start, parts)
         period = Candle(
             **{name: getattr(bar, name) for name in ("open", "high", "low", "close", "vwap")},
             first_trade_id=bar.first_trade_id,

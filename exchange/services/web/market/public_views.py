@@ -64,7 +64,7 @@ class Candle(View):
 
 
 class Ticker(View):
-    """Statistics of the last 24 hours. `close` is `last` adjusted for dividends, as `high` is."""
+    """Statistics of the last 24 hours, adjusted for splits and dividends."""
 
     symbol: str
     last: str | None

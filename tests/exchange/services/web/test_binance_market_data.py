@@ -53,7 +53,7 @@ async def test_weeks_join_days_and_quiet_weeks_are_flat():
         for day, x in days.items()
     ]
 
-    async def candles(_symbol, _interval, *, start_ns=0, end_ns, limit, basis=0):
+    async def candles(_symbol, _interval, *, start_ns=0, end_ns, limit, **_):
         found = [row for row in rows if start_ns <= row.start_ns < end_ns]
         return found[:limit] if start_ns else found[-limit:]
 
