@@ -27,8 +27,10 @@ class Access:
     def member(self, endpoints: str, name: str, timeout_s: float) -> AsyncClient:
         """A client for a member's orders and executions; on the running event loop."""
         if self.tls is None:
-            return AsyncClient(endpoints, member=name, timeout=timeout_s)
-        return AsyncClient(endpoints, token=self.tokens[name], tls=self.tls, timeout=timeout_s)
+            return AsyncClient(endpoints, member=name, timeout=timeout_s, units="raw")
+        return AsyncClient(
+            endpoints, token=self.tokens[name], tls=self.tls, timeout=timeout_s, units="raw"
+        )
 
     def operator(
         self, endpoints: str, timeout_s: float, *, serving_only: bool = True

@@ -71,6 +71,7 @@ class Connection:
                 timeout=min(self.timeout_s, timeout_s or self.timeout_s),
                 serving_only=serving_only,
                 routed=routed and not self.is_pinned,
+                units="raw",
             )
         except ValueError as error:
             raise click.UsageError(str(error)) from error

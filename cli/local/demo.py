@@ -21,7 +21,7 @@ CHECK_S = 10.0
 
 async def simulate(endpoints: str, data: Path, seed: int, say: Callable[[str], None]) -> None:
     """The log and the audit trail drop nothing, so only an end of trading bounds them."""
-    async with AsyncClient(endpoints, operator="local", timeout=60) as client:
+    async with AsyncClient(endpoints, operator="local", timeout=60, units="raw") as client:
         if not await furnish(client):
             say("no demo market: this exchange has instruments or members of its own")
             return

@@ -6,12 +6,13 @@
             ...
 
 Numbers: an `int` price is units of 1e-9 of the quote currency, an `int` quantity smallest units; a
-`str` or `Decimal` is a decimal number; a float is a TypeError (`decimals.py`).
+`str` or `Decimal` is a decimal number; a float is a TypeError (`decimals.py`). With
+`units="display"`, ints and answers are in displayed units too.
 
 The client retries a command under the same `cl_ord_id` or `request_id`, and the exchange applies it
 once. If time runs out it raises OutcomeUnknownError (`retry.py`).
 
-Imports point downward: `calls`, then `shards`, `orders` and `transport`.
+Imports point downward: `display`, `calls`, then `shards`, `orders` and `transport`.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from exchange.client.decimals import (
     qty_decimals_at,
     quantity_units,
 )
+from exchange.client.displayed import Displayed
 from exchange.client.errors import (
     AuthenticationError,
     ClientError,
@@ -61,6 +63,7 @@ from exchange.client.orders.session import OrderSession
 from exchange.client.orders.terms import Terms
 from exchange.client.transport.endpoints import Tls, parse_endpoints
 from exchange.client.transport.streams import ResumingStream
+from exchange.client.units_warning import UnitsWarning
 from exchange.model.price_scale import PriceScale
 
 __all__ = [
@@ -72,6 +75,7 @@ __all__ = [
     "Client",
     "ClientError",
     "Command",
+    "Displayed",
     "Fault",
     "HistoryDivergedError",
     "InvalidRequestError",
@@ -95,6 +99,7 @@ __all__ = [
     "Terms",
     "Tls",
     "UnavailableError",
+    "UnitsWarning",
     "as_dict",
     "cancel_order",
     "decimal_of",

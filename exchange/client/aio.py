@@ -15,6 +15,8 @@ from exchange.client.calls.product import ProductCalls
 from exchange.client.calls.quote import QuoteCalls
 from exchange.client.calls.risk import RiskCalls
 from exchange.client.calls.shard_transfer import ShardTransferCalls
+from exchange.client.display.methods import display_class
+from exchange.client.transport.caller import UnitsName
 
 
 class AsyncClient(
@@ -37,6 +39,11 @@ class AsyncClient(
         async with AsyncClient("127.0.0.1:7001", member="alice") as client:
             outcome = await client.submit_order("ABC", "buy", 10, "101.25")
     """
+
+    def _set_units(self, units: UnitsName | None) -> None:
+        super()._set_units(units)
+        if units == "display":  # a subclass, so that other clients pay nothing for conversion
+            self.__class__ = display_class(type(self), AsyncClient)
 
     async def __aenter__(self) -> Self:
         return self

@@ -14,16 +14,17 @@ from collections.abc import (
     Sequence,
 )
 from functools import wraps
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar, cast
 
 from exchange.api.v1.order_service_pb2 import CommandResult
 from exchange.client.aio import AsyncClient
 from exchange.client.blocking_generated import BlockingCalls
 from exchange.client.direct_calls import DirectCalls, result_of
+from exchange.client.display.methods import call_displayed
 from exchange.client.loop_thread import LoopThread
 from exchange.client.orders.commands import Command
 from exchange.client.orders.session import OrderSession
-from exchange.client.transport.caller import TIMEOUT_S
+from exchange.client.transport.caller import TIMEOUT_S, UnitsName
 from exchange.client.transport.endpoints import Tls
 
 P = ParamSpec("P")
@@ -37,6 +38,8 @@ def _direct(
     def call(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
         if self._thread.is_over:  # `run` raises RuntimeError with the cause
             return self._thread.run(method(self._client, *args, **kwargs))
+        if self._is_displayed:
+            return cast("R", result_of(call_displayed(method, self._direct_calls, *args, **kwargs)))
         return result_of(method(self._direct_calls, *args, **kwargs))
 
     return call
@@ -82,6 +85,7 @@ class Client(BlockingCalls):
         serving_only: bool = True,
         followers: bool = False,
         routed: bool = True,
+        units: UnitsName | None = None,
     ) -> None:
         async def make() -> AsyncClient:
             return AsyncClient(
@@ -94,10 +98,11 @@ class Client(BlockingCalls):
                 serving_only=serving_only,
                 followers=followers,
                 routed=routed,
+                units=units,
             )
 
         self._thread = LoopThread()
-        self._is_view = False
+        self._is_view, self._is_displayed = False, units == "display"
         self._shards: dict[str, Self] = {}
         try:
             self._client = self._thread.run(make())

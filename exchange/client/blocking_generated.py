@@ -98,6 +98,8 @@ class BlockingCalls(LoopDriven):
     place_symbols = blocking(AsyncClient.place_symbols)
     portfolios = blocking(AsyncClient.portfolios)
     positions = blocking(AsyncClient.positions)
+    prepare_order = blocking(AsyncClient.prepare_order)
+    prepare_replace = blocking(AsyncClient.prepare_replace)
     price_scale = blocking(AsyncClient.price_scale)
     promote_dr = blocking(AsyncClient.promote_dr)
     put_record = blocking(AsyncClient.put_record)

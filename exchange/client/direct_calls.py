@@ -18,6 +18,7 @@ import grpc
 from exchange.client.aio import AsyncClient
 from exchange.client.channel.blocking_channel import IDLE_S, BlockingChannel, NotOpenError
 from exchange.client.channel.call_lane import fits_lane
+from exchange.client.display.methods import twin
 from exchange.client.errors import read_fault
 from exchange.client.loop_thread import LoopThread
 from exchange.client.transport.caller import CLIENT_CLOSED
@@ -53,6 +54,7 @@ class DirectCalls(AsyncClient):
 
     def __init__(self, client: AsyncClient, thread: LoopThread) -> None:
         vars(self).update(vars(client))
+        client = self._plain = twin(client, AsyncClient)
         self._on_loop, self._run, self._loop = client._command, thread.run, thread.loop
         self._in_use = threading.Lock()  # concurrent calls go through the loop
         self._changing = threading.Lock()
@@ -112,6 +114,9 @@ class DirectCalls(AsyncClient):
         except RuntimeError:  # closed meanwhile
             tried.may_have_taken_effect = True
             raise tried.give_up(CLIENT_CLOSED) from None
+
+    async def _peek_decimals(self, symbol: str) -> int:
+        return int(self._run(self._plain._peek_decimals(symbol)))
 
     def _attempt(self, name: str, request: Any, timeout: float) -> Any:
         now, key = time.monotonic(), self._lane_key

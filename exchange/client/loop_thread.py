@@ -113,7 +113,8 @@ def blocking(
 
     @wraps(method)  # `help` shows its arguments
     def call(self: LoopDriven, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._thread.run(method(self._client, *args, **kwargs))
+        answer: R = self._thread.run(getattr(self._client, method.__name__)(*args, **kwargs))
+        return answer
 
     return call
 
@@ -160,6 +161,6 @@ def streaming(
 
     @wraps(method)
     def call(self: LoopDriven, /, *args: P.args, **kwargs: P.kwargs) -> BlockingStream[Item]:
-        return BlockingStream(self._thread, method(self._client, *args, **kwargs))
+        return BlockingStream(self._thread, getattr(self._client, method.__name__)(*args, **kwargs))
 
     return call

@@ -83,6 +83,7 @@ from exchange.api.v1.risk_service_pb2 import (
     TradeParties,
 )
 from exchange.api.v1.runaway_service_pb2 import RiskNotice, RunawayLimits, RunawayStatus
+from exchange.client.displayed import Displayed, restated
 
 __all__ = [
     "Account",
@@ -156,8 +157,10 @@ __all__ = [
 ]
 
 
-def as_dict(message: Message) -> dict[str, Any]:
+def as_dict(message: Message | Displayed) -> dict[str, Any]:
     """Convert a message to a proto-JSON dict, with .proto field names and default values."""
+    if isinstance(message, Displayed):
+        return dict(restated(message, as_dict(message.raw)))
     return MessageToDict(
         message, preserving_proto_field_name=True, always_print_fields_with_no_presence=True
     )

@@ -10,6 +10,7 @@ from decimal import Decimal
 
 from exchange.client.aio import AsyncClient
 from exchange.client.decimals import decimal_of, max_order_value
+from exchange.client.display.methods import twin
 from exchange.client.errors import ClientError
 from exchange.client.messages import AccountLimits, ExecutionReport, Instrument, Portfolio
 from exchange.model.enums import ExecType
@@ -22,6 +23,7 @@ _WITH_FIGURES = tuple(f"{text}: " for text in TEXT.values())
 
 async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str:
     """The reason for a rejection with its numbers; the report's text if none can be read."""
+    client, report = twin(client, AsyncClient), getattr(report, "raw", report)
     if report.text.startswith(_WITH_FIGURES):
         return report.text
     try:
@@ -48,7 +50,7 @@ async def explain_shortfall(
     client: AsyncClient, member: str, account: str, asset: str, amount: Decimal
 ) -> str:
     """Explain an insufficient balance for a withdrawal or transfer. Raises ClientError."""
-    portfolio, *_ = await _shard(client, asset).portfolios(member, account)
+    portfolio, *_ = await _shard(twin(client, AsyncClient), asset).portfolios(member, account)
     has = "has none"
     for balance in (row for row in portfolio.balances if row.currency == asset):
         has = f"can withdraw {balance.withdrawable or 0} of {balance.cash}"

@@ -96,7 +96,16 @@ class OrderCalls(PlainCalls):
             )
 
         if scale is not None or not _are_displayed(price, terms):
-            return await self.send(order(scale or DEFAULT_SCALE))
+            outcome = await self.send(order(scale or DEFAULT_SCALE))
+        else:
+            outcome = await self._send_scaled(symbol, order)
+        if self._units_check.is_on:  # afterwards, so that the lookup delays and reorders no order
+            await self._check_units(symbol, qty, *(terms.quantities() if terms else ()))
+        return outcome
+
+    async def _send_scaled(
+        self, symbol: str, order: Callable[[PriceScale], pb.NewOrder]
+    ) -> OrderOutcome:
         if symbol not in self._scales and (plain := _if_default_fits(order)):
             # Most instruments have the default scale, so the first order saves the lookup.
             try:
@@ -142,7 +151,7 @@ class OrderCalls(PlainCalls):
         once this client has met a scaled instrument. `account` and errors: as cancel_order.
         """
         check_number(qty, "quantity")
-        decimals = 0
+        decimals, given = 0, (qty, *(terms.quantities() if terms else ()))
         finds_scale = scale is None and _are_displayed(price, terms)
         may_be_scaled = finds_scale and not all(x.is_default for x in self._scales.values())
         if may_be_scaled or not isinstance(qty, int) or (terms and terms.needs_scale()):
@@ -151,7 +160,7 @@ class OrderCalls(PlainCalls):
             decimals = await self.qty_decimals(order.symbol)
             qty = await self._base_units(order.symbol, qty)
         scale = scale or DEFAULT_SCALE
-        return await self.send(
+        outcome = await self.send(
             commands.replace_order(
                 orig_cl_ord_id,
                 order_id=order_id,
@@ -163,6 +172,53 @@ class OrderCalls(PlainCalls):
                 scale=scale,
             )
         )
+        if self._units_check.is_on:
+            await self._check_units(outcome.reports[0].symbol, *given)
+        return outcome
+
+    async def prepare_order(
+        self,
+        symbol: str,
+        side: Side | str | int,
+        qty: Number,
+        price: Number | None = None,
+        *,
+        terms: Terms | None = None,
+        **options: Any,
+    ) -> pb.NewOrder:
+        """Build an order for a session or `send`, with the arguments of `submit_order`."""
+        decimals, scale = await self.qty_decimals(symbol), await self.price_scale(symbol)
+        units = quantity_units(qty, decimals)
+        built = terms.order_terms(decimals, scale) if terms else None
+        await self._check_units(symbol, qty)
+        return commands.new_order(symbol, side, units, price, terms=built, scale=scale, **options)
+
+    async def prepare_replace(
+        self,
+        symbol: str,
+        orig_cl_ord_id: str = "",
+        *,
+        qty: Number = 0,
+        price: Number = 0,
+        terms: Terms | None = None,
+        **options: Any,
+    ) -> pb.ReplaceOrder:
+        """Build a replace for a session or `send`, with the arguments of `replace_order`.
+
+        The exchange rejects it if the order is not in `symbol`. Needs rules version 10.
+        """
+        decimals, scale = await self.qty_decimals(symbol), await self.price_scale(symbol)
+        command = commands.replace_order(
+            orig_cl_ord_id,
+            qty=quantity_units(qty, decimals),
+            price=price,
+            terms=terms.changed_terms(decimals, scale) if terms else None,
+            scale=scale,
+            **options,
+        )
+        command.symbol = symbol
+        await self._check_units(symbol, qty)
+        return command
 
     async def mass_cancel(
         self,

@@ -32,6 +32,7 @@ class QuoteCalls(OrderCalls):
         for quote in quotes:
             scale = await self.price_scale(quote.symbol)
             bid, ask = quote.bid or (0, 0), quote.ask or (0, 0)
+            await self._check_units(quote.symbol, bid[0], ask[0])
             request.entries.add(
                 symbol=quote.symbol,
                 bid_size=await self._base_units(quote.symbol, bid[0]),

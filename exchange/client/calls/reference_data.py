@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import time
 
 from exchange.api.v1 import reference_data_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.calls.generic import GenericCalls
 from exchange.client.decimals import Number, price_units, quantity_units
-from exchange.client.errors import NotFoundError
+from exchange.client.errors import ClientError, NotFoundError
 from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+
+log = logging.getLogger("lockstep.client")
+
+UNITS_CHECK_S = 0.5
+"""The longest wait for the lookup that decides on a `UnitsWarning`."""
 
 INSTRUMENT_TTL_S = 60.0
 """Cache lifetime of an instrument's scale.
@@ -57,4 +64,24 @@ class ReferenceDataCalls(GenericCalls):
         return price_units(price, DEFAULT_SCALE if is_raw else await self.price_scale(symbol))
 
     async def _qty_units(self, symbol: str, qty: Number) -> int:
-        return qty if isinstance(qty, int) else quantity_units(qty, await self.qty_decimals(symbol))
+        if not isinstance(qty, int):
+            return quantity_units(qty, await self.qty_decimals(symbol))
+        await self._check_units(symbol, qty)
+        return qty
+
+    async def _check_units(self, symbol: str, *quantities: Number | None) -> None:
+        for qty in quantities:
+            if qty and isinstance(qty, int) and self._units_check.claim(symbol):
+                try:
+                    self._units_check.warn(symbol, qty, await self._peek_decimals(symbol))
+                except (ClientError, TimeoutError, RuntimeError) as error:  # the last: closed
+                    log.debug("the units of %s were not checked: %r", symbol, error)
+
+    async def _peek_decimals(self, symbol: str) -> int:
+        """As `qty_decimals`, but brief, and it leaves the caches that orders depend on alone."""
+        if symbol in self._qty_decimals:
+            return self._qty_decimals[symbol][1]
+        request = pb.GetInstrumentRequest(symbol=symbol)
+        async with asyncio.timeout(UNITS_CHECK_S):
+            answer = await self._call(self._reference_data.GetInstrument, request)
+        return answer.instrument.qty_decimals

@@ -47,9 +47,13 @@ class Terms:
         """The prices and price differences that are given."""
         return [x for x in (self.stop, self.trail, self.offset, self.cap) if x is not None]
 
+    def quantities(self) -> list[Number]:
+        """The quantities that are given."""
+        return [qty for qty in (self.display, self.min_qty) if qty]
+
     def needs_scale(self) -> bool:
         """Whether a quantity is decimal, so that the instrument's decimals must be known."""
-        return any(not isinstance(qty, int) for qty in (self.display, self.min_qty) if qty)
+        return any(not isinstance(qty, int) for qty in self.quantities())
 
     def order_terms(self, qty_decimals: int = 0, scale: PriceScale = DEFAULT_SCALE) -> OrderTerms:
         """Build a new order's terms. Raises TypeError for a float, ValueError for a bad value."""

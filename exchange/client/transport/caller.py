@@ -10,7 +10,7 @@ import copy
 import random
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
 
 import grpc
 
@@ -38,6 +38,7 @@ from exchange.client.transport.route import (
 )
 from exchange.client.transport.shard_directory import ShardDirectory
 from exchange.client.transport.unreached import why_unreached
+from exchange.client.units_warning import UnitsCheck
 from exchange.model.instrument import NAME_PATTERN
 from exchange.model.price_scale import PRICE_SCALES_KEY, PriceScale
 from exchange.model.shards import PINNED, ROUTING_KEY
@@ -79,6 +80,7 @@ NO_TURN = Fault(
 
 CLIENT_CLOSED = Fault("CANCELLED", "CLIENT_CLOSED", "the client was closed before the answer")
 
+UnitsName = Literal["display", "raw"]
 Metadata = tuple[tuple[str, str], ...]
 Question = TypeVar("Question")
 Answer = TypeVar("Answer")
@@ -100,10 +102,13 @@ class Caller:
             answer. `header.age_ms` of an answer tells how old it may be.
         routed: on a venue with shards, send each call to the shards that it concerns. False talks
             only to the cluster at `endpoints`.
+        units: "display" = every price and quantity is in displayed units, ints and answers too.
+            "raw" = ints and answers are in API units. None = as "raw", with one `UnitsWarning`
+            where an int quantity means a fraction.
 
     Raises:
-        ValueError: an endpoint is not HOST:PORT, the timeout is not positive, member, operator or
-            token is malformed, or a token would leave this machine without TLS.
+        ValueError: an endpoint is not HOST:PORT, the timeout is not positive, member, operator,
+            token or units is malformed, or a token would leave this machine without TLS.
     """
 
     def __init__(
@@ -118,7 +123,10 @@ class Caller:
         serving_only: bool = True,
         followers: bool = False,
         routed: bool = True,
+        units: UnitsName | None = None,
     ) -> None:
+        if units not in ("display", "raw", None):
+            raise ValueError(f'units {units!r} must be "display" or "raw"')
         if not timeout > 0:  # also rejects NaN
             raise ValueError(f"timeout {timeout} must be more than 0 seconds")
         self.endpoints = parse_endpoints(endpoints)
@@ -148,6 +156,10 @@ class Caller:
         self._is_view = False
         self._waits_for_room = True
         self._use(route)
+        self._set_units(units)
+
+    def _set_units(self, units: UnitsName | None) -> None:
+        self._units_check = UnitsCheck(is_on=units is None)
 
     def _use(self, route: Route) -> None:
         self._route = route

@@ -8,7 +8,8 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import deque
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import aclosing
 from typing import Any, Generic, Protocol, Self, TypeVar, cast
 
 import grpc
@@ -172,6 +173,23 @@ class ResumingStream(Generic[Item]):
             return self._items.popleft()
         finally:
             self._is_asked = False
+
+    def converted(
+        self, prepare: Callable[[Any], Awaitable[Callable[[Item], Any]]]
+    ) -> ResumingStream[Any]:
+        """Replace this unread stream. `prepare(message)` gives the converter of its items."""
+        converters: deque[Callable[[Item], Any]] = deque()
+
+        async def messages() -> AsyncGenerator[Any, None]:
+            async with aclosing(self._messages):
+                async for message in self._messages:
+                    converters.append(await prepare(message))
+                    yield message
+
+        def items_of(message: Any) -> list[Any]:
+            return list(map(converters.popleft(), self._items_of(message)))
+
+        return ResumingStream(messages(), items_of, self.next_seq)
 
     async def next_batch(self) -> list[Item]:
         """The items of one message, possibly none. Afterwards `next_seq` is just past them."""

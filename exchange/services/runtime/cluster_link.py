@@ -162,6 +162,7 @@ class ClusterLink:
             tls=self._tls,
             followers=followers,
             routed=routed,
+            units="raw",
         )
         client.shard_directory = self.shard_directory
         return client

@@ -81,6 +81,7 @@ class OutsideVenue:
             token=self.token or None,
             tls=Tls(self._roots.encode()) if self._roots else None,
             timeout=ANSWER_S,
+            units="raw",
         )
 
     def fix_session(self, usual_sender: str, kind: type[Session] = Session) -> Any:

@@ -1,0 +1,78 @@
+"""Make the ints among a call's arguments count displayed units."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import inspect
+from collections.abc import Callable
+from typing import Any
+
+from exchange.api.v1.order_service_pb2 import NewOrder, ReplaceOrder
+from exchange.client.calls.quote import Quote
+from exchange.client.calls.reference_data import ReferenceDataCalls
+from exchange.client.decimals import price_units, quantity_units
+from exchange.client.displayed import Displayed, displayed_number
+from exchange.client.orders.terms import Terms
+
+_signature = functools.cache(inspect.signature)
+_TERMS = [one.name for one in dataclasses.fields(Terms) if str(one.type).startswith("Number")]
+
+
+def bound_arguments(
+    method: Callable[..., Any], args: tuple[Any, ...], options: dict[str, Any]
+) -> inspect.BoundArguments:
+    """The arguments for a client in API units. Raises TypeError."""
+    signature = _signature(method)
+    bound = signature.bind(*args, **options)
+    for name, value in bound.arguments.items():
+        parameter = signature.parameters[name]
+        kind = str(parameter.annotation)
+        if kind.startswith(("Iterable[", "Sequence[")) and "[str]" not in kind:
+            bound.arguments[name] = list(map(raw_argument, value))
+        elif not kind.startswith("Number"):
+            bound.arguments[name] = raw_argument(value)
+        elif value != parameter.default:  # a default of 0 means "unchanged"
+            bound.arguments[name] = displayed_number(value, name)
+    return bound
+
+
+def raw_argument(value: Any) -> Any:
+    """An argument other than a number. Raises TypeError for an order in API units."""
+    match value:
+        case Displayed():
+            return value.raw
+        case NewOrder() | ReplaceOrder():
+            raise TypeError(
+                f'{value.cl_ord_id!r} was built in API units, but the client has units="display"; '
+                "build it with client.prepare_order or client.prepare_replace"
+            )
+        case Terms():
+            numbers = {name: displayed_number(getattr(value, name), name) for name in _TERMS}
+            return dataclasses.replace(value, **numbers)
+        case Quote():
+            return value._replace(bid=_side(value.bid), ask=_side(value.ask))
+    return value
+
+
+def _side(side: Any) -> Any:
+    return side and (displayed_number(side[0], "quantity"), displayed_number(side[1], "price"))
+
+
+async def counted_options(
+    client: ReferenceDataCalls, method: str, args: tuple[Any, ...], options: dict[str, Any]
+) -> dict[str, Any]:
+    """Convert the keyword arguments that a client in API units takes only as integers."""
+    options = dict(options)
+    if method == "apply_ex_date" and options.get("dividend"):
+        scale = await client.price_scale(args[0] if args else options["symbol"])
+        dividend = displayed_number(options["dividend"], "dividend")
+        options["dividend"] = price_units(dividend, scale.steps)
+    if method == "set_quote_protection":
+        symbol = options.pop("units_of", "")
+        for name in filter(options.get, ("max_qty", "max_net_qty")):
+            if not symbol:
+                raise ValueError(f"{name} {options[name]} spans instruments; add units_of=SYMBOL")
+            qty = displayed_number(options[name], name)
+            options[name] = quantity_units(qty, await client.qty_decimals(symbol))
+    return options

@@ -1,0 +1,48 @@
+"""Warn once that an int quantity counts smallest units, if the client's units are not named."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import warnings
+
+from exchange.client.decimals import decimal_of
+
+log = logging.getLogger("lockstep.client")
+
+
+class UnitsWarning(UserWarning):
+    """An int quantity means less than it seems to, such as 2 for 0.002 BTC."""
+
+
+class UnitsCheck:
+    """Remembers which symbols were checked. A client shares it with its views."""
+
+    def __init__(self, *, is_on: bool) -> None:
+        self.is_on = is_on
+        self._checked = {""}
+
+    def claim(self, symbol: str) -> bool:
+        """Whether to check this symbol now; True at most once."""
+        if not self.is_on or symbol in self._checked:
+            return False
+        self._checked.add(symbol)
+        return True
+
+    def warn(self, symbol: str, qty: int, decimals: int) -> None:
+        """Warn if smallest units differ from displayed ones. It never raises."""
+        if not (self.is_on and decimals):
+            return
+        self.is_on = False
+        text = (
+            f"quantity {qty} counts smallest units, so it means {decimal_of(qty, decimals):f} "
+            f'{symbol}. For {qty} {symbol} write "{qty}" or pass units="display"; units="raw" '
+            "silences this warning"
+        )
+        frame, level = inspect.currentframe(), 1
+        while frame and frame.f_globals.get("__name__", "").startswith("exchange.client."):
+            frame, level = frame.f_back, level + 1
+        try:
+            warnings.warn(text, UnitsWarning, stacklevel=level)
+        except UnitsWarning:  # under -W error; the caller must still get its order's outcome
+            log.warning(text)
