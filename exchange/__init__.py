@@ -25,5 +25,9 @@ calls backwards against the arrows: the way back to a client is always an event.
 
 from __future__ import annotations
 
+from storage.aliases import keep_released_paths
+
+keep_released_paths(__name__)
+
 __version__ = "0.3.0"
 __all__ = ["__version__"]

@@ -11,3 +11,7 @@ layouts, durability and the recovery sequence.
 """
 
 from __future__ import annotations
+
+from storage.aliases import keep_released_paths
+
+keep_released_paths(__name__)
