@@ -1,4 +1,4 @@
-# Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.3.0 .
+# Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.4.0 .
 FROM python:3.11-bookworm AS build
 COPY . /src
 RUN python -m venv /opt/lockstep \

@@ -1,4 +1,4 @@
-image: lockstep:0.3.0
+image: lockstep:0.4.0
 # Empty selects the cluster's default.
 storageClass: ""
 # No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
