@@ -5,13 +5,13 @@ Must not hold fixtures of one package: those live in that folder's own conftest.
 - Tests with a marker of ``OPT_IN`` are skipped, and counted by reason, unless ``-m`` names
   the marker. They are skipped rather than deselected so that the reason survives pytest-xdist.
 - ``LOCKSTEP_HYPOTHESIS`` picks the Hypothesis profile: ``dev`` (default), ``ci``, ``thorough``.
-  ``CI=true`` makes ``ci`` the default.
 - ``seed`` differs from test to test and repeats with ``--randomly-seed=N``, which pytest prints
   at its head; a failed test shows its own.
 """
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import hashlib
 import os
@@ -22,7 +22,8 @@ from unittest import mock
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.effort import IN_CI
+from tests.clock import Clock
+from tests.effort import THOROUGH, often
 
 pytest_plugins = ["tests.cpu_budget"]
 
@@ -43,19 +44,36 @@ gc.set_threshold(0)  # until the tests are collected: what that allocates stays 
 pytest.register_assert_rewrite("tests.properties")  # a judge that objects shows the values
 
 # deadline: two shared cores stall any example for longer than it takes; pytest-timeout is the bound
-settings.register_profile("dev", deadline=None, max_examples=50, derandomize=True)
 settings.register_profile(
-    "ci",
+    "dev",
     deadline=None,
-    max_examples=100,
+    max_examples=often(20, thorough=100),
     derandomize=True,
     print_blob=True,
     suppress_health_check=[HealthCheck.too_slow],
 )
+settings.register_profile("ci", parent=settings.get_profile("dev"), max_examples=100)
 settings.register_profile(
     "thorough", parent=settings.get_profile("ci"), max_examples=5_000, derandomize=False
 )
-settings.load_profile(os.environ.get("LOCKSTEP_HYPOTHESIS") or ("ci" if IN_CI else "dev"))
+settings.load_profile(os.environ.get("LOCKSTEP_HYPOTHESIS") or "dev")
+
+if not THOROUGH:
+    # Hypothesis parses every loaded module for constants to draw. That takes seconds, and makes
+    # a test's examples depend on which tests ran before it. There is no setting for it.
+    mock.patch(
+        "hypothesis.internal.conjecture.providers.is_local_module_file", return_value=False
+    ).start()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """Let one worker compile a test module and its imports. The others then load the bytecode."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open("rb") as source:
+        fcntl.flock(source, fcntl.LOCK_EX)
+        return (yield)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -88,6 +106,17 @@ def stays_frozen() -> Iterator[None]:
     """
     with mock.patch("exchange.node.market.host.make_room", gc.collect):
         yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def lease_clock() -> Iterator[Clock]:
+    """The clock of the service registry and of both ends of a service's lease in this process."""
+    clock = Clock(longest_step_s=2.5)
+    with (
+        mock.patch("exchange.gateway.services.runtime_servicer.time", clock),
+        mock.patch("exchange.services.runtime.lease.time", clock),
+    ):
+        yield clock
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -1,18 +1,22 @@
 """Four nodes in one process over real sockets, identities and disks: the rig.
 
-Nothing is replaced but the end of the process: faults are collected.
+Faults are collected instead of ending the process, and replication runs on `Cluster.clock`.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
+from unittest import mock
 
 from cli.local.cluster_files import lay_out
 from exchange.config.node_config import load_config
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.composition import AnyNode, build_node
+from replication.replicator import TICK_S
+from tests.clock import Clock
 from tests.waiting import eventually
 
 
@@ -22,6 +26,7 @@ class Cluster:
     def __init__(self, path: Path, mode: str = "continue") -> None:
         nodes = lay_out(path / "cluster", 0, on_single_copy=mode)
         self.layout = {node.name: node for node in nodes}
+        self.clock = Clock(longest_step_s=2 * TICK_S)
         self.running: dict[str, AnyNode] = {}
         self.faults: dict[str, list[BaseException]] = {name: [] for name in self.layout}
 
@@ -29,9 +34,16 @@ class Cluster:
         """Start nodes; all of them by default."""
         for name in names or self.layout:
             config = load_config(self.layout[name].config)
-            node = build_node(config, on_fault=self.faults[name].append)
-            await node.start()
+            with mock.patch("exchange.node.cluster.node.monotonic_ns", self.clock.monotonic_ns):
+                node = build_node(config, on_fault=self.faults[name].append)
+                await node.start()
             self.running[name] = node
+
+    async def skip(self, seconds: float) -> None:
+        """Advance the clock, and give the nodes a tick before and after."""
+        await asyncio.sleep(2 * TICK_S)
+        self.clock.advance(seconds)
+        await asyncio.sleep(2 * TICK_S)
 
     def other(self, than: ClusterNode) -> ClusterNode:
         """The other data node."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import time
 from pathlib import Path
 
 import msgspec
@@ -24,6 +23,7 @@ from storage.segment import read_segment
 from tests.e2e.cluster_rig import Cluster, clustered
 from tests.node_rig import STOCK, send, trade
 from tests.recorder import buy
+from tests.waiting import TIMEOUT_S
 
 
 async def test_every_node_applies_the_same_and_dr_follows(tmp_path: Path) -> None:
@@ -56,9 +56,9 @@ async def test_a_standby_takes_over_and_the_old_primary_comes_back(tmp_path: Pat
         before = first.core.statistics.trades
         name = first.config.node_name
         await cluster.stop(name)
-        began = time.monotonic()
+        began = cluster.clock.monotonic()
         second = await cluster.primary()
-        assert time.monotonic() - began < 3
+        assert cluster.clock.monotonic() - began < 3
         assert second.core.statistics.trades == before
         await trade(second, 5, 5)
         await cluster.start(name)
@@ -113,11 +113,11 @@ async def test_a_planned_switch_keeps_both_and_tells_sessions(tmp_path: Path) ->
         await cluster.until(lambda: len(_memberships(first)) >= 2, "the changes in the log")
         lost = asyncio.ensure_future(first.core.leadership_lost())
         second = cluster.other(first)
-        began = time.monotonic()
+        began = cluster.clock.monotonic()
         await first.steering.transfer("", "drill", validate_only=False)
         await cluster.until(lambda: second.core.leadership.may_trade, "the switch")
-        assert time.monotonic() - began < 2
-        error = await asyncio.wait_for(lost, 5)
+        assert cluster.clock.monotonic() - began < 2
+        error = await asyncio.wait_for(lost, TIMEOUT_S)
         assert isinstance(error, NotLeader)
         assert error.leader_id in {"", second.config.node_name}
         await trade(second, 0, 3)

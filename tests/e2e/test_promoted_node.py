@@ -38,7 +38,7 @@ async def test_dr_is_promoted_and_the_old_generation_refuses(tmp_path: Path) -> 
         assert not (await dr.steering.test_promotion()).passed
         for name in ("n1", "n2", "arbiter"):
             await cluster.stop(name)
-        await asyncio.sleep(3.2)
+        await cluster.skip(3.2)
         assert not all(check.passed for check in await dr.steering.test_dr())
         assert (await dr.steering.test_promotion()).passed
         view, kept = await dr.steering.promote_dr(dr.core.applied_index, "both sites are gone")
@@ -87,7 +87,7 @@ async def test_a_promoted_node_that_had_a_copy_waits_for_it_or_for_people(tmp_pa
         await cluster.level("dr")
         for name in ("n1", "n2", "arbiter"):
             await cluster.stop(name)
-        await asyncio.sleep(3.2)
+        await cluster.skip(3.2)
         dr = cluster.data("dr")
         await dr.steering.promote_dr(0, "the site is lost")
         data = cluster.layout["n1"].data
@@ -104,7 +104,8 @@ async def test_a_promoted_node_that_had_a_copy_waits_for_it_or_for_people(tmp_pa
         await cluster.stop("dr")
         await cluster.start("dr")
         dr = cluster.data("dr")
-        await asyncio.sleep(3.5)
+        end = cluster.clock.monotonic() + 3.5
+        await cluster.until(lambda: cluster.clock.monotonic() > end, "time to take over")
         assert cluster.leading() is None
         assert any("had other copies" in text for row in dr.core.status() for text in row.alarms)
         view, _ = await dr.steering.promote_dr(dr.core.applied_index, "n1 is lost as well")

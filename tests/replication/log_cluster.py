@@ -8,7 +8,6 @@ can be cut off from a node.
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Self
@@ -25,8 +24,9 @@ from replication.register import (
     RegisterStatus,
     RegisterValue,
 )
-from replication.replicator import Replicator
+from replication.replicator import TICK_S, Replicator
 from storage.memory import MemoryJournal
+from tests.clock import Clock
 from tests.waiting import until
 
 CLUSTER = "test-cluster"
@@ -137,7 +137,7 @@ class LogNode:
         identity = Identity(CLUSTER, 1, self.name, self.kind, self.incarnation, self.boots, "0.1.0")
         peers = [plan.name for plan in cluster.plan.nodes if plan.name != self.name]
         stored = StoredFacts(self.promised, self.journal.committed_index)
-        now_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+        now_ns = cluster.clock.monotonic_ns()
         replica = Replica(identity, cluster.plan, self.journal, stored, now_ns)
         self.log = Replicator(
             replica,
@@ -154,6 +154,7 @@ class LogNode:
                 alarm=self._alarm,
                 fault=self.faults.append,
             ),
+            clock_ns=cluster.clock.monotonic_ns,
         )
         self.log.start()
 
@@ -198,6 +199,7 @@ class LogCluster:
     def __init__(self, tmp_path: Path, *, mode: str = "continue") -> None:
         self.quarantine = tmp_path / "quarantine"
         self.network = MemoryNetwork(seed=1, delay_ns=(50_000, 200_000))
+        self.clock = Clock(longest_step_s=2 * TICK_S)
         self.register = SharedRegister()
         kinds = {"n1": "data", "n2": "data", "dr1": "dr"}
         plans = tuple(PeerPlan(name, kind) for name, kind in kinds.items())

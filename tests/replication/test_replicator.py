@@ -57,9 +57,9 @@ def test_a_primary_that_dies_is_replaced_and_comes_back_with_what_it_acknowledge
     first.append(b"kept")
     cluster.until_level(1, "n1", "n2")
     cluster.stop(first.name)
-    began = time.monotonic()
+    began = cluster.clock.monotonic()
     second = cluster.primary(other_than=first.name)
-    assert time.monotonic() - began < 3
+    assert cluster.clock.monotonic() - began < 3
     assert second.append(b"of the second")
     cluster.until_level(2, second.name, "dr1")
     cluster.start(first.name)
@@ -129,7 +129,7 @@ def test_a_planned_switch_moves_the_lead_and_keeps_both_in_sync(cluster: LogClus
     first.append(b"before")
     cluster.until_level(1, "n1", "n2")
     other = "n2" if first.name == "n1" else "n1"
-    done, text = first.log.ask("transfer", other, "drill").result(5)
+    done, text = first.log.ask("transfer", other, "drill").result(TIMEOUT_S)
     assert done, text
     second = cluster.primary(other_than=first.name)
     assert second.name == other
@@ -184,7 +184,7 @@ def test_a_promise_that_cannot_be_stored_stops_the_node_before_it_asks_for_the_l
     asked = first.log.ask("transfer", standby.name, "drill")
     until(lambda: bool(standby.faults), "the fault")
     with pytest.raises(OutcomeUnknown):
-        asked.result(5)
+        asked.result(TIMEOUT_S)
     assert cluster.register.value.primary == first.name
     assert [type(fault) for fault in standby.faults] == [DiskFaultError]
     standby.faults.clear()
@@ -216,7 +216,7 @@ def test_the_lease_ends_as_soon_as_a_planned_switch_starts(
     assert (served, first.log.may_serve) == (True, False)
     assert first.log.is_held
     gate.set()
-    done, text = answer.result(5)
+    done, text = answer.result(TIMEOUT_S)
     assert done, text
     until(lambda: cluster.nodes[other].role == "primary", "the other one leads")
 
@@ -248,7 +248,8 @@ def test_a_follower_defers_applying_until_it_has_readers_or_loses_the_primary(
     assert primary.append(b"one")
     assert primary.append(b"two")
     until(lambda: other.log.committed_index == 2, "two entries to be committed")
-    time.sleep(0.2)
+    began = cluster.clock.monotonic()
+    until(lambda: cluster.clock.monotonic() > began + 0.2)
     assert not told
     assert other.log.age_ns > 150_000_000  # and it does not claim to be newer than it is
     other.log.is_read = True
@@ -303,13 +304,13 @@ def test_dr_is_promoted_by_hand_only_and_begins_a_generation(cluster: LogCluster
     primary.append(b"one")
     cluster.until_level(1, "dr1")
     dr1 = cluster.nodes["dr1"]
-    done, text = dr1.log.promote_dr().result(5)
+    done, text = dr1.log.promote_dr().result(TIMEOUT_S)
     assert not done
     assert text.startswith("n1 is alive")
     cluster.stop("n1")
     cluster.stop("n2")
     until(lambda: not dr1.log.why_not_promoted(), "the primary to be silent for long")
-    done, text = dr1.log.promote_dr().result(5)
+    done, text = dr1.log.promote_dr().result(TIMEOUT_S)
     assert done, text
     until(lambda: dr1.role == "primary", "a promoted DR node to lead")
     assert dr1.append(b"of the next generation")

@@ -283,8 +283,8 @@ def test_a_peer_that_is_slow_in_its_handler_is_not_taken_for_dead(make: Make, pk
 
 def test_a_half_open_connection_is_found_by_its_silence(make: Make) -> None:
     n2 = make("n2", {"n1": 1}, None, silence_s=0.3, ping_s=0.05)
-    sock, _ = dial(n2)  # and says nothing more, as after the power of its machine is lost
     began = time.monotonic()
+    sock, _ = dial(n2)  # and says nothing more, as after the power of its machine is lost
     n2.heard.wait(lambda: bool(n2.heard.downs()))
     assert n2.heard.downs() == ["nothing heard for 0.3 s"]
     assert 0.2 < time.monotonic() - began < 2.0

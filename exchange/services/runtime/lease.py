@@ -67,7 +67,9 @@ class Lease:
             except ClientError as error:
                 pause_s, why = RETRY_S, error.message
             except TimeoutError:
-                raise NotServing("LEASE_LOST", f"the lease has run out: {why}") from None
+                if not self.is_valid:  # the loop's timers run on another clock
+                    raise NotServing("LEASE_LOST", f"the lease has run out: {why}") from None
+                pause_s = 0
 
     async def keep_through_outages(self, alarm: Callable[[str], None]) -> None:
         """Renew until cancelled. Raises NotServing only on learning that the lease has changed.

@@ -13,7 +13,7 @@ from tests.waiting import eventually
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)
-async def test_one_copy_supplies_a_shard_without_home(tmp_path, monkeypatch):
+async def test_one_copy_supplies_a_shard_without_home(tmp_path, lease_clock):
     async def supplied():
         return (await second.marks(["XYZ"]))[0].index_price
 
@@ -23,7 +23,6 @@ async def test_one_copy_supplies_a_shard_without_home(tmp_path, monkeypatch):
         await maker.submit_order("XYZ", "sell", 1, f"{price}.01")
         await reaches(supplied, str(price))
 
-    monkeypatch.setattr(runtime_servicer, "LEASE_S", 3.0)
     async with venue(folder(tmp_path, "out")) as out:
         feed = {"name": "east", "address": out.endpoint, "symbols": ["XYZ"]}
         config = settings(feed, symbol="XYZ", supply="index")
@@ -36,6 +35,7 @@ async def test_one_copy_supplies_a_shard_without_home(tmp_path, monkeypatch):
             )
             await index_moves_to(25)
             await v.stop_shard("s1")
+            lease_clock.advance(runtime_servicer.LEASE_S)
             await eventually(lambda: {"lease", "failed"} & first.alarms.keys())
             await index_moves_to(26)
             await v.start_shard("s1")

@@ -15,12 +15,12 @@ from prometheus_client import Counter
 from cli.local.ports import free_ports
 from exchange.api.v1 import access_service_pb2
 from exchange.api.v1.access_service_pb2_grpc import AccessServiceStub
-from exchange.errors import OperatorFault
+from exchange.errors import NotServing, OperatorFault
 from exchange.gateway.services import event_servicer, runtime_servicer
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of
 from exchange.services.runtime import Position, Principal, Service
-from exchange.services.runtime.lease import REFUSED_S
+from exchange.services.runtime.lease import REFUSED_S, Lease
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.store import Store
 from tests.service_rig import refusal, venue
@@ -195,8 +195,7 @@ async def test_a_failed_service_raises_an_alarm_and_restarts(tmp_path):
             v.context("s").listen("192.0.2.1:80")
 
 
-@pytest.mark.slow
-async def test_a_copy_that_stops_renewing_loses_its_lease_and_is_fenced(tmp_path, monkeypatch):
+async def test_a_copy_that_stops_renewing_loses_its_lease_and_is_fenced(tmp_path, lease_clock):
     async def actor(ctx):
         await ctx.lease()
         await idle(ctx)
@@ -209,10 +208,20 @@ async def test_a_copy_that_stops_renewing_loses_its_lease_and_is_fenced(tmp_path
             if task.get_coro().__qualname__ == "Lease.keep":
                 task.cancel()
         await old.client.create_member("first")
-        monkeypatch.setattr(runtime_servicer, "LEASE_S", 3.0)
+        lease_clock.advance(runtime_servicer.LEASE_S)
         await eventually(lambda: new.state == "running")
         assert await refusal(old.client.create_member("late")) == "LEASE_LOST"
         await new.client.create_member("second")
+
+
+async def test_a_holder_stops_when_its_lease_has_run_out(tmp_path, lease_clock):
+    async with venue(tmp_path, demo=False) as v:
+        lease = Lease(v.host.shared.link, "s")
+        await lease.acquire(pytest.fail, pytest.fail)
+        assert lease.is_valid
+        lease_clock.advance(runtime_servicer.LEASE_S)
+        with pytest.raises(NotServing, match="has run out"):
+            await lease.keep()
 
 
 @pytest.mark.slow
