@@ -14,6 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from cli.exctl import main as exctl_main
+from tests.cli.forked_exchange import forked_exchange
 from tests.tidy_source import ROOT
 
 Run = Callable[..., "subprocess.CompletedProcess[str]"]
@@ -51,9 +52,16 @@ def running(data: Path) -> Iterator[Up]:
     assert down.returncode == 0, down.stderr
 
 
+@contextmanager
+def forked(data: Path) -> Iterator[Up]:
+    """As `running`, and much cheaper. The process does not see the test's environment."""
+    with forked_exchange(data):
+        yield Up(data)
+
+
 @pytest.fixture(scope="module")
 def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Up]:
-    with running(tmp_path_factory.mktemp("up") / "data") as found:
+    with forked(tmp_path_factory.mktemp("up") / "data") as found:
         yield found
 
 

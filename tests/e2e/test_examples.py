@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES
-from tests.cli.conftest import Exctl, Up, running
+from tests.cli.conftest import Exctl, Up, forked
 from tests.tidy_source import ROOT
 
 EXAMPLES = ROOT / "examples"
@@ -36,7 +36,7 @@ def test_a_simulation_gives_the_same_on_every_engine() -> None:
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Up]:
     """A fresh exchange with the members and instruments of `make run`."""
-    with running(tmp_path / "data") as found:
+    with forked(tmp_path / "data") as found:
         yield found
 
 

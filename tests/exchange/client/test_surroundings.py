@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from exchange.client import Client, UnavailableError
-from tests.cli.conftest import running
+from tests.cli.conftest import forked
 from tests.tidy_source import ROOT
 
 FORK = """
@@ -29,7 +29,7 @@ os._exit(0)
 
 @pytest.fixture(scope="module")
 def port(tmp_path_factory):
-    with running(tmp_path_factory.mktemp("up") / "data") as up:
+    with forked(tmp_path_factory.mktemp("up") / "data") as up:
         yield up.endpoint.rpartition(":")[2]
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from exchange.client import Client, InvalidRequestError, instrument
 from exchange.venue.state import FUNDING
-from tests.cli.conftest import Exctl, run, running
+from tests.cli.conftest import Exctl, forked, run
 
 EVERYTHING = """
 day_ends = [2035-03-05T22:00:00Z]
@@ -74,7 +74,7 @@ def test_an_export_rebuilds_the_venue(exctl, tmp_path):
     assert "2035-03-05T21:00:00+00:00" in text
     for same in (EVERYTHING, text, exctl("export", "-o", "json").stdout):
         assert apply(exctl, same).stdout == ""
-    with running(tmp_path / "other") as other:
+    with forked(tmp_path / "other") as other:
         apply(Exctl(other.endpoint), text)
         assert Exctl(other.endpoint)("export").stdout == text
 
