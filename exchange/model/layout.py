@@ -30,6 +30,7 @@ Decoding is strict: what does not decode to the last byte is a `CodecError`, nev
 from __future__ import annotations
 
 import struct
+from operator import itemgetter
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -106,8 +107,10 @@ class Layout(Generic[R]):
         order = fixed + records + lists + strings
         if len(order) != len(pairs) or len(records) + len(lists) != len(nested):
             raise TypeError(f"layout of {record.__name__}: unknown type or missing nested layout")
-        # Position in the class of each value in byte order; None where the two agree.
-        self._class_order = None if order == sorted(order) else tuple(order)
+        # Between the order of the class and that of the bytes; None where the two agree.
+        is_sorted = order == sorted(order)
+        self._to_byte_order = None if is_sorted else itemgetter(*order)
+        self._to_class_order = None if is_sorted else itemgetter(*map(order.index, sorted(order)))
         self.record = record
         self.pairs = pairs
         self.nested = nested
@@ -148,8 +151,8 @@ class Layout(Generic[R]):
         """
         values = msgspec.structs.astuple(value)
         added, inside = values[len(self.pairs) : self._inner_from], values[self._inner_from :]
-        if self._class_order is not None:
-            values = tuple(values[i] for i in self._class_order)
+        if self._to_byte_order is not None:
+            values = self._to_byte_order(values)
         fixed: list[Any] | tuple[Any, ...] = values[: self._fixed_count]
         try:
             if self._wide:
@@ -217,11 +220,8 @@ class Layout(Generic[R]):
         for name, kind in self._strings:
             text, at = _decode_string(data, at, stop, kind, name)
             values.append(text)
-        if self._class_order is not None:
-            in_bytes = values
-            values = list(in_bytes)
-            for position, item in zip(self._class_order, in_bytes, strict=True):
-                values[position] = item
+        if self._to_class_order is not None:
+            values = list(self._to_class_order(values))
         if self.extension is not None and extended and at < stop and data[at] == EXTENSION_MARK[0]:
             added, at = self.extension.decode_added(data, at, stop, self.defaults)
             values += added
