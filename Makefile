@@ -23,8 +23,8 @@ SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py
 ARGS ?=
 PY ?=
-# A test waits about a third of its time, so three workers keep two cores busy.
-JOBS ?= 3
+# Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
+JOBS ?= 4
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
 # that the tests start would compile the whole program again, half a second each time.
@@ -42,7 +42,7 @@ run: $(STAMP) ## set up, start a cluster of four on loopback until Ctrl-C; ARGS=
 
 ##@ Check
 .PHONY: test test-slow releases test-day judges conformance conformance-hosts bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
-test: $(STAMP) ## the quick tests, on JOBS=3 workers; skips are counted by reason
+test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
 test-slow: $(STAMP) ## long repetitions and multi-process runs

@@ -42,7 +42,10 @@ I64 = st.one_of(st.integers(-5, 2_000), st.integers(-(1 << 63), (1 << 63) - 1))
 U128 = st.one_of(st.just(0), st.integers(0, (1 << 128) - 1))
 IDS = st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=36)
 NAMES = st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=32)
-TEXTS = st.text(max_size=50)
+CHARACTERS = st.characters(exclude_categories=["Cs"])
+"""The default alphabet of `st.text`, which takes Hypothesis five seconds to derive from UTF-8."""
+
+TEXTS = st.text(CHARACTERS, max_size=50)
 
 MEMBERS = st.integers(1, 3)
 INSTRUMENTS = st.integers(1, 2)

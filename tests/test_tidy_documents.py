@@ -29,8 +29,8 @@ def rules(rulebook: str) -> set[str]:
 
 def missing(text: str, known_rules: set[str], documents: set[str]) -> list[str]:
     """What `text` cites and is not there."""
-    cited = re.findall(r"\bR\d+\.\d+\b", text)
-    named = re.findall(r"\b[\w-]+\.md\b", text)
+    cited = re.findall(r"R(?<!\wR)\d+\.\d+\b", text)
+    named = re.findall(r"\b[\w-]+\.md\b", text) if ".md" in text else []
     return sorted({*cited} - known_rules | {*named} - documents)
 
 

@@ -48,6 +48,9 @@ def imported(source: Source) -> Iterator[tuple[int, str]]:
 
 def import_violations(source: Source) -> list[str]:
     """Return one line for each import of ``source`` that ``LIBRARIES`` does not allow."""
+    suspects = (name for name, where in LIBRARIES.items() if not re.fullmatch(where, source.module))
+    if not any(all(part in source.text for part in name.split(".")) for name in suspects):
+        return []  # without parsing it
     return [
         f"{source.path}:{line}: imports {name}, but {library} is for {pattern}"
         for line, name in imported(source)

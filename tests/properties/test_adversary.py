@@ -9,6 +9,7 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.model.rules_version import NEWEST_RULES, RULES_9
+from tests.effort import often
 from tests.properties import money_bounds as bounds
 from tests.properties.adversary import play
 from tests.properties.perpetual_adversary import PerpetualAdversary
@@ -34,7 +35,8 @@ def test_the_search_finds_the_faults_of_rules_9(engine, kind, seed):
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
 def test_the_search_finds_nothing_under_the_newest_rules(engine):
     seen = Counter()
-    for seed in [*FAULTS_OF_RULES_9.values(), *range(5 if engine == "reference" else 40)]:
+    others = often(1, thorough=5) if engine == "reference" else often(10, thorough=40)
+    for seed in [*FAULTS_OF_RULES_9.values(), *range(others)]:
         found = play(seed, NEWEST_RULES, engine, seen)
         assert not found, "\n".join(map(str, found.values()))
     assert seen["withdrawal"]

@@ -16,6 +16,7 @@ from exchange.model.codec import encode_command, encode_entry
 from exchange.model.event import Trade
 from exchange.model.event_scan import kinds_of
 from exchange.model.risk import FeeSchedule
+from tests.effort import often
 from tests.fuzz.asset_market import MEMBERS, AssetMarket
 
 CASH_ACCOUNT = 1
@@ -70,7 +71,7 @@ def test_every_asset_is_conserved(name, seed):
     for command in commands:
         if isinstance(command, rc.AdjustCash):
             deposited[command.currency] += command.amount
-    for index in range(1, 250):
+    for index in range(1, often(100, thorough=250)):
         body = b"".join(map(encode_command, commands))
         batch = EventBatch(engine.apply(encode_entry(index, 1, market.now_ns, len(commands), body)))
         ledger.on_batch(batch)

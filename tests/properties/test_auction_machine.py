@@ -123,4 +123,4 @@ class AuctionMachine(RuleBasedStateMachine):
 
 
 TestAuctionMachine = AuctionMachine.TestCase
-TestAuctionMachine.settings = settings(max_examples=often(20, thorough=60), stateful_step_count=50)
+TestAuctionMachine.settings = settings(max_examples=often(5, thorough=60), stateful_step_count=50)

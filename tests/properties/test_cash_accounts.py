@@ -16,6 +16,7 @@ from exchange.model import command as c
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
 from exchange.model.risk import AccountType
+from tests.effort import often
 from tests.properties.special_trader import LOT, TICK, SpecialTrader
 from tests.recorder import ABC
 from tests.risk_desk import UNIT, RiskDesk
@@ -112,7 +113,7 @@ class TightMarket:
         return msgspec.structs.replace(order, **change)
 
 
-@pytest.mark.parametrize("number", range(8))
+@pytest.mark.parametrize("number", range(often(1, thorough=8)))
 def test_no_order_type_overdraws_a_cash_account(number: int, seed: int) -> None:
     """The first run is the same every time: it shows that orders trade, and that cash runs out."""
     market = TightMarket(random.Random(seed if number else 0))

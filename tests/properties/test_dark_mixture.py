@@ -19,6 +19,7 @@ from exchange.model.enums import CancelReason, Phase, Side
 from exchange.model.risk import FeeSchedule
 from exchange.model.risk_command import SetFeeSchedule
 from tests.dark_desk import SECOND_NS, rules
+from tests.effort import often
 from tests.properties.dark_trader import DarkTrader
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.risk_audit import RiskAudit
@@ -97,7 +98,7 @@ class Mixture:
         self.audit.assert_agrees(engine)
 
 
-@pytest.mark.parametrize("number", range(3))
+@pytest.mark.parametrize("number", range(often(1, thorough=3)))
 def test_a_market_with_both_books_is_what_its_events_tell(number: int, seed: int) -> None:
     """The first run is the same every time: it shows that all is drawn."""
     run = Mixture(random.Random(seed if number else 0))
@@ -129,7 +130,7 @@ def test_both_books_survive_a_restore_at_every_kth_command(seed: int) -> None:
     """R11.4, I10, and I3: the log alone gives everything again."""
     run = Mixture(random.Random(seed))
     restored: list[Engine] = []
-    for number in range(500):
+    for number in range(often(200, thorough=500)):
         run.step()
         entry, batch = run.venue.entries[-1], run.venue.batches[-1]
         assert [engine.apply(entry) for engine in restored] == [batch] * len(restored)

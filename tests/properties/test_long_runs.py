@@ -16,6 +16,7 @@ from exchange.engine.port import Engine
 from exchange.model import command as c
 from exchange.model import event as e
 from exchange.model.enums import KillScope, OrderFlag, OrdType, Side, StpMode, TimeInForce
+from tests.effort import often
 from tests.properties.market_judge import Judge
 from tests.recorder import Recorder
 from tests.strategies import SMALL_WORLD
@@ -148,7 +149,7 @@ def test_restoring_at_every_kth_command_changes_nothing(seed: int) -> None:
     venue, trader = Recorder(), RandomTrader(chance)
     venue.open_market(*SMALL_WORLD)
     restored: list[Engine] = []
-    for number in range(600):
+    for number in range(often(200, thorough=600)):
         venue.ts_ns += chance.randint(0, 3)
         views = venue.engine.orders(0, 0, 0, 999, live=True)
         trader.live = [(view.order.member_id, view.order.order_id) for view in views]

@@ -15,6 +15,7 @@ import pytest
 from exchange.model import command as c
 from exchange.model.enums import Phase
 from exchange.model.risk import AccountType
+from tests.effort import often
 from tests.properties.special_trader import LOT, TICK, SpecialTrader
 from tests.recorder import ABC
 from tests.risk_desk import UNIT, RiskDesk
@@ -103,7 +104,7 @@ class Friends:
         )
 
 
-@pytest.mark.parametrize("number", range(4))
+@pytest.mark.parametrize("number", range(often(1, thorough=4)))
 def test_no_order_type_loses_more_than_a_margin_account_has(number: int, seed: int) -> None:
     """The first run is the same every time: it shows that enough is traded."""
     friends = Friends(random.Random(seed if number else 0))

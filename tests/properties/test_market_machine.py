@@ -113,4 +113,4 @@ class MarketMachine(RuleBasedStateMachine):
 
 
 TestMarketMachine = MarketMachine.TestCase
-TestMarketMachine.settings = settings(max_examples=often(20, thorough=60), stateful_step_count=60)
+TestMarketMachine.settings = settings(max_examples=often(5, thorough=60), stateful_step_count=60)

@@ -20,6 +20,7 @@ from exchange.model.event import Event, InstrumentChanged, Trade, TradingDayChan
 from exchange.model.instrument import Instrument
 from exchange.model.risk_command import AdjustPosition, BustTrade, CorrectTrade
 from exchange.model.risk_event import TradeBusted, TradeCorrected, VariationSettled
+from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.properties.test_risk_long_runs import COIN, FUTURE, WIDE, RiskTrader
 from tests.risk_desk import RiskDesk
@@ -120,7 +121,7 @@ def holdings(desk: RiskDesk, results: Results) -> list[tuple[Key, HoldingView]]:
     return found
 
 
-@pytest.mark.parametrize("run", range(3))
+@pytest.mark.parametrize("run", range(often(1, thorough=3)))
 def test_results_are_what_the_position_is_worth_less_what_was_paid_for_it(
     run: int, seed: int
 ) -> None:
@@ -152,7 +153,7 @@ def test_results_are_what_the_position_is_worth_less_what_was_paid_for_it(
         assert held.unrealised == worth - held.cost
 
 
-@pytest.mark.parametrize("run", range(3))
+@pytest.mark.parametrize("run", range(often(1, thorough=3)))
 def test_realised_is_average_cost_but_for_rounding(run: int, seed: int) -> None:
     """The first run is the same every time: it shows that enough is traded."""
     desk, results = traded(random.Random(seed if run else 0), 600, revised=False)

@@ -20,6 +20,7 @@ from exchange.model import risk_command as rc
 from exchange.model.batch import EventBatch
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
 from exchange.model.risk import AccountFlag, AccountLimits, AccountType, FeeSchedule
+from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.recorder import ABC, order
 from tests.risk_desk import DEPOSIT, UNIT, WITHDRAWAL, RiskDesk
@@ -174,7 +175,7 @@ def applied(entry: bytes) -> int:
     return int.from_bytes(entry[8:16], "little")
 
 
-@pytest.mark.parametrize("run", range(2))
+@pytest.mark.parametrize("run", range(often(1, thorough=2)))
 def test_a_cash_account_is_never_overdrawn(run: int, seed: int) -> None:
     """R8.11: whatever it trades, at whatever fees are set beforehand, it can pay for.
 

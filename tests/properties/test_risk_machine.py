@@ -186,4 +186,4 @@ class RiskMachine(RuleBasedStateMachine):
 
 
 TestRiskMachine = RiskMachine.TestCase
-TestRiskMachine.settings = settings(max_examples=often(15, thorough=40), stateful_step_count=40)
+TestRiskMachine.settings = settings(max_examples=often(4, thorough=40), stateful_step_count=40)

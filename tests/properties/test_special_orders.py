@@ -17,6 +17,7 @@ from exchange.model import event as e
 from exchange.model.batch import EventBatch
 from exchange.model.codec import EventRecord
 from exchange.model.enums import CancelReason, Side
+from tests.effort import often
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.special_trader import SpecialTrader
 from tests.recorder import Recorder
@@ -47,7 +48,7 @@ class Run:
         return records
 
 
-@pytest.mark.parametrize("number", range(3))
+@pytest.mark.parametrize("number", range(often(1, thorough=3)))
 def test_special_orders_are_what_their_events_tell(number: int, seed: int) -> None:
     """R11.1-R11.3, I5, I8, I9 with every order type and instruction.
 

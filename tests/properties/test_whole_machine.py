@@ -77,7 +77,7 @@ def over_a_session(
 
 
 TestWholeMachine = WholeMachine.TestCase
-TestWholeMachine.settings = settings(max_examples=often(15, thorough=30), stateful_step_count=40)
+TestWholeMachine.settings = settings(max_examples=often(5, thorough=30), stateful_step_count=40)
 
 
 class Run:

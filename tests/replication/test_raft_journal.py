@@ -18,6 +18,7 @@ from pysyncobj.journal import FileJournal
 from replication.raft import journal as raft_journal
 from replication.raft.file import DiskFile
 from replication.raft.journal import ON_PROBATION, JournalRefused, RaftHalted, RaftJournal
+from tests.effort import often
 from tests.replication.raft_cluster import Disk
 
 CLUSTER = bytes(range(16))
@@ -245,7 +246,7 @@ def grow(journal: RaftJournal) -> None:
         journal.sync()
 
 
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=often(12, thorough=50), deadline=None)
 @given(st.integers(0, 1 << 32))
 def test_any_history_reads_back(seed: int) -> None:
     rng = random.Random(seed)

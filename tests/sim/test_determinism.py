@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -14,9 +15,14 @@ from chaos.sim.run import run
 PROGRAM = "from chaos.sim.run import run; print(run(7).trace)"
 
 
+@cache
+def trace_of_seed_7() -> str:
+    return run(7).trace
+
+
 def test_the_same_seed_gives_the_same_trace() -> None:
-    assert run(7).trace == run(7).trace
-    assert run(7).trace != run(8).trace
+    assert run(7).trace == trace_of_seed_7()
+    assert trace_of_seed_7() != run(8).trace
 
 
 @pytest.mark.parametrize("hash_seed", ["0", "4711"])
@@ -30,4 +36,4 @@ def test_the_trace_does_not_depend_on_the_hash_seed(hash_seed: str) -> None:
         check=True,
         timeout=60,
     )
-    assert done.stdout.strip() == run(7).trace
+    assert done.stdout.strip() == trace_of_seed_7()

@@ -16,6 +16,7 @@ from storage.event_layout import EventBatchRecord
 from storage.journal import LmdbJournal
 from storage.memory import MemoryJournal
 from storage.memory_index import MemoryEventStore
+from tests.effort import often
 
 small = st.integers(0, 14)
 keys = st.binary(min_size=1, max_size=2)
@@ -146,5 +147,7 @@ def answer(call: Callable[[], object]) -> object:
         return type(error)
 
 
-TwinMachine.TestCase.settings = settings(max_examples=40, stateful_step_count=40, deadline=None)
+TwinMachine.TestCase.settings = settings(
+    max_examples=often(10, thorough=40), stateful_step_count=40, deadline=None
+)
 test_twins_answer_alike = TwinMachine.TestCase

@@ -8,6 +8,7 @@ from exchange.engine.port import Engine
 from exchange.feeds.directory import Directory
 from exchange.model.command import CreateAccount, CreateMember, Halt
 from exchange.model.enums import Phase
+from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, entries
 
 
@@ -36,7 +37,7 @@ def check(directory: Directory, engine: Engine) -> None:
 
 
 @given(entries())
-@settings(max_examples=40)
+@settings(max_examples=often(10, thorough=40))
 def test_folded_from_genesis_or_loaded_and_folded_on_it_equals_the_engine(run: Entries) -> None:
     market = MarketRun()
     folded, loaded = Directory(), Directory()

@@ -19,6 +19,7 @@ from exchange.model import excerpt
 from exchange.model.codec import EventRecord
 from exchange.model.command import Command
 from exchange.model.risk_command import BustTrade, CorrectTrade
+from tests.effort import often
 from tests.exchange.feeds.market_run import (
     Entries,
     MarketRun,
@@ -109,7 +110,7 @@ PLANS = st.lists(
     st.integers(1, 4),
     st.sampled_from([0, 2, 100]),
 )
-@settings(max_examples=60)
+@settings(max_examples=often(15, thorough=60))
 def test_whatever_the_interleaving_each_reader_gets_exactly_its_events(
     run: Entries, plan: list[tuple[str, int, float]], page: int, bound: int, large: int
 ) -> None:

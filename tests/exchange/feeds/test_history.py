@@ -26,6 +26,7 @@ from exchange.model.retirement import RetiredRetry
 from storage.errors import CorruptionError, DiskFaultError
 from storage.event_layout import EventBatchRecord
 from storage.memory_index import MemoryEventStore
+from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, entries, memory_history, owners
 from tests.recorder import buy, sell
 from tests.strategies import wild_events
@@ -41,7 +42,7 @@ def test_an_event_concerns_the_members_that_its_order_states_name(event: Any) ->
 
 
 @given(entries(), st.integers(0, 25))
-@settings(max_examples=40)
+@settings(max_examples=often(10, thorough=40))
 def test_everything_delivered_is_found_and_after_settle_read(run: Entries, written: int) -> None:
     """However many entries the index has already."""
 

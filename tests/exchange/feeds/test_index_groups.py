@@ -12,6 +12,7 @@ from exchange.feeds.index_groups import grouped, grouped_plain, scan
 from exchange.feeds.index_keys import KEY, KEY_OWNER_BYTES, index_keys
 from exchange.model.batch import EventBatch
 from exchange.model.codec import join_batches
+from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun, entries, memory_history, trading
 from tests.recorder import buy
 
@@ -26,14 +27,14 @@ def batches_of(run):
 
 
 @given(st.one_of(entries(), trading()), SIZES)
-@settings(max_examples=30)
+@settings(max_examples=often(10, thorough=30))
 def test_the_native_records_are_the_plain_ones(run, size):
     batches = batches_of(run)
     assert sorted(grouped(batches, size)) == sorted(grouped_plain(batches, size))
 
 
 @given(trading(), SIZES, st.integers(0, 25), st.integers(0, 10), st.integers(1, 12))
-@settings(max_examples=25)
+@settings(max_examples=often(10, thorough=25))
 def test_every_scan_finds_the_keys_of_the_kept_batches(run, size, ungrouped, pruned, limit):
     batches, history = batches_of(run), memory_history()
     history.replayed(batches[:ungrouped])

@@ -13,6 +13,7 @@ from exchange.feeds import order_books
 from exchange.feeds.order_books import BookSubscription, BookUpdate, OrderBooks
 from exchange.model.enums import Side
 from exchange.model.event import LevelChanged
+from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, entries
 from tests.recorder import buy, cancel, sell
 
@@ -59,7 +60,7 @@ def depth_of(engine: Engine) -> DepthView:
 
 
 @given(entries(), st.lists(st.lists(st.integers(0, 3), max_size=3), min_size=26, max_size=26))
-@settings(max_examples=60)
+@settings(max_examples=often(15, thorough=60))
 def test_whatever_the_interleaving_of_reads_the_rebuilt_book_is_the_engines(
     run: Entries, reads: list[list[int]]
 ) -> None:
@@ -86,7 +87,7 @@ def test_whatever_the_interleaving_of_reads_the_rebuilt_book_is_the_engines(
 
 
 @given(entries())
-@settings(max_examples=30)
+@settings(max_examples=often(10, thorough=30))
 def test_loaded_in_the_middle_or_folded_from_genesis_the_books_are_equal(run: Entries) -> None:
     market = MarketRun()
     folded, loaded = OrderBooks(), OrderBooks()

@@ -15,6 +15,7 @@ from exchange.model import event as e
 from exchange.model.command import NewOrder
 from exchange.model.enums import TimeInForce
 from exchange.model.excerpt import By, excerpts
+from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun, entries
 from tests.exchange.feeds.test_executions import Rig
 from tests.recorder import buy, cancel, sell
@@ -31,7 +32,7 @@ def is_wanted(event):
 
 @pytest.mark.parametrize("native", [None, NATIVE], ids=["python", "native"])
 @given(entries())
-@settings(max_examples=25)
+@settings(max_examples=often(10, thorough=25))
 def test_exactly_the_events_that_may_concern_the_source_are_kept(native, run):
     market = MarketRun()
     for commands in run:

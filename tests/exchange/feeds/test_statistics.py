@@ -13,6 +13,7 @@ from exchange.model import event as e
 from exchange.model.command import CloseSession
 from exchange.model.enums import TimeInForce
 from exchange.model.reject import RejectReason
+from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, entries, trading
 from tests.recorder import START_NS, buy, sell
 
@@ -22,7 +23,7 @@ def open_orders(engine: Engine) -> int:
 
 
 @given(st.one_of(trading(), entries()), st.integers(0, 25))
-@settings(max_examples=50)
+@settings(max_examples=often(12, thorough=50))
 def test_counts_equal_a_recount_from_wherever_they_begin(run: Entries, start: int) -> None:
     market = MarketRun()
     for commands in run[:start]:

@@ -25,6 +25,7 @@ from exchange.model.enums import ExecType
 from exchange.model.event import Trade
 from exchange.model.excerpt import Excerpt, Print
 from exchange.model.risk_command import BustTrade, CorrectTrade
+from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, memory_history, trading
 from tests.recorder import buy, sell
 
@@ -78,7 +79,7 @@ STARTS = st.lists(
 
 
 @given(trading(), STARTS, st.sampled_from([1, 500, 1 << 18]))
-@settings(max_examples=50)
+@settings(max_examples=often(12, thorough=50))
 def test_from_wherever_a_reader_starts_it_gets_the_tape_from_there(
     run: Entries, starts: list[tuple[int, float] | None], read_bytes: int
 ) -> None:
@@ -115,7 +116,7 @@ def keys_of_each_trade(batch: EventBatch) -> IndexKeys:
     st.integers(0, 25),
     st.sampled_from([1, 3, 32]),
 )
-@settings(max_examples=60)
+@settings(max_examples=often(15, thorough=60))
 def test_pages_newest_first_are_the_tape_backwards(
     run: Entries,
     size: int,

@@ -24,6 +24,7 @@ from exchange.api.v1 import (
 )
 from exchange.model.reject import RejectReason
 from exchange.rpc.translate.status import REASONS
+from tests.effort import often
 from tests.exchange.gateway.venue import M1, OPERATOR, Venue, refusal
 from tests.waiting import TIMEOUT_S
 
@@ -36,7 +37,7 @@ MODULES: tuple[Any, ...] = (
     reference_data_service_pb2,
     risk_service_pb2,
 )
-ROUNDS = 40
+ROUNDS = often(10, thorough=40)
 KNOWN_REASONS = {*REASONS, *(reason.name for reason in RejectReason)}
 TEXTS = ("", "m1", "m2", "ABC", "a1", "local", "x" * 40, "ä\n", "\x00", "9" * 60, "-1", "1")
 NUMBERS = (0, 1, 2, 3, 99, -1, 255, 256, 65_536, (1 << 31) - 1, 1 << 40, (1 << 63) - 1, -(1 << 63))

@@ -16,8 +16,9 @@ from exchange.rpc.translate.page_token import (
     page_size,
     split_ids,
 )
+from tests.strategies import CHARACTERS
 
-FILTERS = st.tuples(st.integers(0, 9), st.text(max_size=8), st.booleans())
+FILTERS = st.tuples(st.integers(0, 9), st.text(CHARACTERS, max_size=8), st.booleans())
 
 
 @given(st.integers(1, (1 << 64) - 1), FILTERS)
@@ -25,7 +26,10 @@ def test_token_comes_back(after: int, filters: tuple[object, ...]) -> None:
     assert decode_page_token(encode_page_token(after, *filters), *filters) == after
 
 
-@given(st.lists(st.integers(0, (1 << 32) - 1), min_size=3, max_size=3), st.text(max_size=32))
+@given(
+    st.lists(st.integers(0, (1 << 32) - 1), min_size=3, max_size=3),
+    st.text(CHARACTERS, max_size=32),
+)
 def test_three_ids_and_a_name_come_back(ids: list[int], name: str) -> None:
     token = encode_page_token(join_ids(*ids), "list", name=name)
     after, rest = decode_named_token(token, "list")
@@ -42,7 +46,7 @@ def test_token_of_other_filters_is_refused(
         decode_page_token(encode_page_token(after, *filters), *others)
 
 
-@given(st.text(min_size=1))
+@given(st.text(CHARACTERS, min_size=1))
 def test_any_other_text_is_refused(token: str) -> None:
     with pytest.raises(ClientFault, match="page_token"):
         decode_page_token(token, "list")

@@ -19,10 +19,11 @@ from exchange.model.perpetual import TIERS_MAX, PerpetualTerms
 from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
 from exchange.model.retirement import TradesRetired
 from exchange.model.transfer import LEGS_MAX, SetObligations, Transfer
+from tests.effort import often
 from tests.strategies import wild_record
 
 LAYOUTS = [*COMMANDS.values(), *EVENTS.values()]
-EXAMPLES = settings(max_examples=20)
+EXAMPLES = settings(max_examples=often(5, thorough=20))
 MOST_ROWS = {
     Transfer: LEGS_MAX,
     SetObligations: LEGS_MAX,

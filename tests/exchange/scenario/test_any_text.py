@@ -7,6 +7,8 @@ from hypothesis import strategies as st
 
 from exchange.scenario import MalformedScenario, Outcome, parse, run
 from exchange.scenario.grammar import COMMANDS, EXPECTATIONS, LOOKS, SETUP
+from tests.effort import often
+from tests.strategies import CHARACTERS
 
 _NAMES = ["m1", "m2", "A1", "A2", "ABC", "market", "T1"]
 _NUMBERS = ["0", "1", "5", "10.00", "-1", "0.5", "9" * 30, "x1"]
@@ -50,7 +52,7 @@ _likely = st.sampled_from(
 _line = st.one_of(
     _likely,
     st.builds(lambda verb, words: " ".join([verb, *words]), _verb, st.lists(_word, max_size=7)),
-    st.text(max_size=20),
+    st.text(CHARACTERS, max_size=20),
 )
 
 
@@ -62,7 +64,11 @@ def outcome_or_fault(text: str) -> Outcome | MalformedScenario:
         return fault
 
 
-@settings(max_examples=300, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(
+    max_examples=often(75, thorough=300),
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+)
 @given(st.lists(_line, min_size=1, max_size=12))
 def test_any_text_is_run_or_refused(lines: list[str]) -> None:
     text = "\n".join(["instrument ABC tick=0.01 lot=1 ref=10.00", *lines])

@@ -23,9 +23,12 @@ from exchange.schedule.moments import parse_moment, show_moment
 from exchange.schedule.sessions import CalendarSessions, read_sessions
 from exchange.schedule.templates import DAY_TEMPLATES, DayTemplate, Plan, plan_always, plan_days
 from exchange.schedule.validation import judge
+from tests.effort import often
 from tests.recorder import ABC, Recorder
 
 EQUITY = DAY_TEMPLATES["equity"]
+
+sessions_of = cache(read_sessions)
 
 
 def told(plan: Plan, zone: str) -> list[str]:
@@ -38,7 +41,7 @@ def told(plan: Plan, zone: str) -> list[str]:
 
 
 def of_equity(calendar: str, first: date, last: date, day: DayTemplate = EQUITY) -> Plan:
-    plan = plan_days(read_sessions(calendar, first, last), day)
+    plan = plan_days(sessions_of(calendar, first, last), day)
     judge(plan)
     return plan
 
@@ -56,7 +59,7 @@ def test_a_day_with_an_early_close() -> None:
 
 
 def test_after_hours_are_a_session_of_their_own() -> None:
-    found = read_sessions("XNYS", date(2026, 3, 9), date(2026, 3, 10))
+    found = sessions_of("XNYS", date(2026, 3, 9), date(2026, 3, 10))
     plan = plan_days(found, DAY_TEMPLATES["equity-extended"], day_end=time(20, 30))
     judge(plan)
 
@@ -103,7 +106,7 @@ def test_without_auctions() -> None:
 
 def test_round_the_clock_has_day_ends_only() -> None:
     """A local day end keeps to the wall clock through a clock change."""
-    found = read_sessions("24/7", date(2026, 3, 28), date(2026, 3, 30))
+    found = sessions_of("24/7", date(2026, 3, 28), date(2026, 3, 30))
     plan = plan_always(found, zone="Europe/Berlin", day_end=time())
     judge(plan)
 
@@ -116,8 +119,8 @@ def test_round_the_clock_has_day_ends_only() -> None:
 
 
 def test_a_template_fits_its_calendar_only() -> None:
-    always = read_sessions("24/7", date(2026, 3, 9), date(2026, 3, 9))
-    wall_street = read_sessions("XNYS", date(2026, 3, 9), date(2026, 3, 9))
+    always = sessions_of("24/7", date(2026, 3, 9), date(2026, 3, 9))
+    wall_street = sessions_of("XNYS", date(2026, 3, 9), date(2026, 3, 9))
 
     with pytest.raises(ScheduleFault, match="CALENDAR_UNFIT: 24/7 never closes"):
         plan_days(always, EQUITY)
@@ -216,7 +219,7 @@ def run_timers(venue: Recorder) -> list[str]:
 
 @functools.cache
 def march_of(calendar: str) -> CalendarSessions:
-    return read_sessions(calendar, date(2026, 3, 26), date(2026, 3, 31))
+    return sessions_of(calendar, date(2026, 3, 26), date(2026, 3, 31))
 
 
 LENGTHS_NS = st.integers(0, 12 * 60).map(lambda minutes: minutes * MINUTE_NS)
@@ -230,7 +233,7 @@ LENGTHS_NS = st.integers(0, 12 * 60).map(lambda minutes: minutes * MINUTE_NS)
     after_hours_ns=st.none() | st.tuples(LENGTHS_NS, LENGTHS_NS),
     calendar=st.sampled_from(["XNYS", "XFRA", "XHKG"]),
 )
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=often(15, thorough=60), deadline=None)
 def test_tool_and_engine_say_the_same_of_any_template(calendar: str, **lengths: Any) -> None:
     """What the tool takes, the engine takes; what it refuses, the engine refuses by that name."""
     plan = plan_days(march_of(calendar), DayTemplate(closes_for_break=True, **lengths))

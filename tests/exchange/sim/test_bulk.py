@@ -10,6 +10,7 @@ import pyarrow as pa
 import pytest
 
 from exchange.sim import native
+from tests.effort import often
 
 FORMS = {
     "lists": dict,
@@ -27,7 +28,7 @@ FORMS = {
 def test_rows_do_what_single_calls_do(market, form, seed):
     market.add_instrument("X", lot="0.1", price_decimals=3)
     chance, single, rows, results = random.Random(seed), market.fork(), [], []
-    for _ in range(300):
+    for _ in range(often(100, thorough=300)):
         member, symbol, side = map(chance.choice, ("ab", ["ABC", "X"], ["buy", "sell"]))
         qty, price = chance.randint(1, 9), chance.choice([None, 9.99, 10.01, 10.005, 10.02])
         if not single.open_orders(member) or chance.random() < 0.7:

@@ -36,6 +36,7 @@ from exchange.model.enums import (
 from exchange.model.event import Canceled, Expired, TermsChanged, Trade, Triggered
 from exchange.model.terms import OrderTerms
 from tests.dark_desk import SECOND_NS, dark_buy, dark_market, dark_sell
+from tests.effort import often
 from tests.exchange.engine.native.operator_desk import MEMBERS, OperatorDesk
 from tests.fuzz.steps import Check, Entry
 from tests.fuzz.twins import Twins
@@ -128,7 +129,7 @@ class Crowd:
         return self.order(2, Side.SELL, MIDDLE + away, flags=OrderFlag.REDUCE_ONLY)
 
 
-@pytest.mark.parametrize("run", range(2))
+@pytest.mark.parametrize("run", range(often(1, thorough=2)))
 def test_engines_agree_on_crowds_of_waiting_orders(run: int, seed: int) -> None:
     """R3.3, R4.6 to R4.8: each order of a crowd is found when its time comes, in the same order.
 

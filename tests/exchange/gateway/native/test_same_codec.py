@@ -35,6 +35,7 @@ from exchange.rpc.translate.order_codec import (
     RefusedCommand,
     SessionMessage,
 )
+from tests.effort import often
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
 
@@ -184,7 +185,7 @@ def _takes_itself(native: OrderCodec, raw: bytes, member_id: int, directory: Dir
         return False
 
 
-@pytest.mark.parametrize("run", range(4))
+@pytest.mark.parametrize("run", range(often(1, thorough=4)))
 def test_messages_are_read_alike(run: int, seed: int) -> None:
     """Records, faults and refusals; what is not a message is refused in the same words."""
     market = Market(seed + run)
@@ -257,7 +258,7 @@ def _compare_answers(market: Market) -> int:
     return trades
 
 
-@pytest.mark.parametrize("run", range(4))
+@pytest.mark.parametrize("run", range(often(1, thorough=4)))
 def test_answers_are_written_alike(run: int, seed: int) -> None:
     """One random market in a hundred is shut before it trades; five in a row are not."""
     assert any(_compare_answers(Market(seed + 100 + run + 10 * again)) for again in range(5))
@@ -274,7 +275,7 @@ def _with_revisions(market: Market) -> Iterator[EventBatch]:
             yield market.apply([encode_command(correct), encode_command(bust)])
 
 
-@pytest.mark.parametrize("run", range(3))
+@pytest.mark.parametrize("run", range(often(1, thorough=3)))
 def test_streams_are_written_alike(run: int, seed: int) -> None:
     """Byte for byte, and only busts and corrections by the Python codec.
 

@@ -13,6 +13,7 @@ from exchange.fix import codec
 from exchange.fix.codec import FIX44, FIXT11, Decoder, fields, frame, to_wire
 from exchange.fix.journal import MemoryJournal
 from exchange.fix.session import RESEND_CHUNK, Session, SessionId, State
+from tests.strategies import CHARACTERS
 
 NOW = 1_800_000_000
 
@@ -39,7 +40,7 @@ def logged_on():
     return session
 
 
-@given(st.text(min_size=1), st.integers(1, 300))
+@given(st.text(CHARACTERS, min_size=1), st.integers(1, 300))
 def test_text_stays_one_field(text, repeats):
     body = fields((35, "B"), (58, text[:100] * repeats + "\x0144=1"))
     data = to_wire(frame(FIX44, body))

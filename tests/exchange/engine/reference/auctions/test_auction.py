@@ -178,7 +178,7 @@ CAPS = st.one_of(
 MARKET = st.tuples(st.sampled_from([0, 0, 1, 5, 12]), st.sampled_from([0, 0, 1, 5, 12]))
 
 
-@settings(max_examples=often(400, thorough=1_500))
+@settings(max_examples=often(100, thorough=1_500))
 @given(
     bids=BOOKS,
     asks=BOOKS,

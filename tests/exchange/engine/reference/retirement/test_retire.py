@@ -15,6 +15,7 @@ from exchange.model.risk_command import BustTrade
 from exchange.model.risk_event import TradeBusted
 from exchange.model.rules_version import ActivateRules, RulesActivated
 from exchange.model.units import NS_PER_S
+from tests.effort import often
 from tests.recorder import Recorder, buy, cancel, sell
 
 GTC = {"time_in_force": TimeInForce.GTC}
@@ -141,16 +142,16 @@ def test_only_a_members_own_oldest_ids_expire_and_never_within_the_horizon(venue
 
 def test_the_state_stops_growing_once_the_window_is_full(venue):
     venue.window(ids=1000, recent=8)
-    sizes = []
-    for no in range(12):
+    sizes, rounds = [], often(4, thorough=12)
+    for no in range(rounds):
         venue.send(buy(1, f"rests{no}", 10, 900, **GTC))
         last = venue.churn(1500)
         venue.wait(301 * NS_PER_S)
         sizes.append(len(venue.engine.snapshot()))
         assert venue.is_retry(last[-1000])
-    assert sizes[-1] - sizes[1] < 4000
+    assert sizes[-1] - sizes[1] < 400 * (rounds - 2)
     assert [view.order.order_id for view in venue.engine.orders(1, 0, 0, 99, live=False)] == list(
-        range(1, 12 * 1501, 1501)
+        range(1, rounds * 1501, 1501)
     )
 
 
