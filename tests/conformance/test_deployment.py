@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ from tests.conformance.judges import program
 from tests.tidy_source import ROOT
 from tests.waiting import until
 
+poll = partial(until, seconds=90, every=0.3)  # each attempt starts a process
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(400)]
 DEPLOY = ROOT / "deploy"
 OUTSIDE = "postgresql.url=postgresql://u@db/x,kafka.brokers=broker:9092,s3.url=s3://bucket/x"
@@ -110,12 +112,8 @@ def test_a_real_api_server_accepts_the_chart(tmp_path):
         access = ("--server=https://127.0.0.1:6443", "--token=test", "--insecure-skip-tls-verify")
         kubectl = ("api", program("kubectl"), *access, "--cache-dir=cache")
         label = ("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
-        until(
-            lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok",
-            seconds=90,
-            every=0.3,
-        )
-        until(lambda: not net.run(*kubectl, *label, check=False).returncode, seconds=90, every=0.3)
+        poll(lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok")
+        poll(lambda: not net.run(*kubectl, *label, check=False).returncode)
         apply = (*kubectl, "apply", "--dry-run=server", "--warnings-as-errors", "-f")
 
         assert net.run(*apply, "good.yaml").stdout.count("created") == text.count("\nkind: ")
@@ -201,7 +199,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         exctl("pki issue venue/pki member buy")
         flags = ("--config.file=venue/prometheus.yaml", "--web.listen-address=127.0.0.1:9090")
         net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")
-        until(lambda: all(map(passes, pods)), seconds=90, every=0.3)
+        poll(lambda: all(map(passes, pods)))
         assert all(passes(name, "livenessProbe") for name in pods)
         exctl("instrument add ABC --tick-size 1")
         for words in ("session open", "member add buy", "member add sell"):
@@ -214,32 +212,23 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         assert "may not" in curl(
             metrics, "--cert", "venue/pki/buy.pem", "--key", "venue/pki/buy.key"
         )
-        until(lambda: len(query("up == 1")) == len(pods), seconds=90, every=0.3)
-        leaders = until(lambda: query("exchange_takes_commands == 1"), seconds=90, every=0.3)
-        leader = leaders[0]["metric"]["instance"]
+        poll(lambda: len(query("up == 1")) == len(pods))
+        leader = poll(lambda: query("exchange_takes_commands == 1"))[0]["metric"]["instance"]
         leader = leader.removesuffix(":9100")
         processes[leader].kill()
-        until(
-            lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'),
-            seconds=90,
-            every=0.3,
-        )
+        poll(lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'))
         for panel in json.loads((keys / "dashboard.json").read_text())["panels"]:
             found = query(panel["targets"][0]["expr"].replace("$job", "lockstep"))
             assert found or panel["title"] == "Rejections", panel["title"]
 
         net.change_address(leader)
         start(leader)
-        until(lambda: passes(leader), seconds=90, every=0.3)
+        poll(lambda: passes(leader))
         exctl("cluster wait --for 60s")
         exctl(f"cluster transfer {leader.removeprefix('lockstep-')} --reason back")
         assert order("sell").get("filledQuantity") == "1"
         candles = ("exctl", "-o", "json", "candles", "ABC", "--interval", "1m")
-        until(
-            lambda: "5000000000" in net.run("desk", *candles, check=False).stdout,
-            seconds=90,
-            every=0.3,
-        )
+        poll(lambda: "5000000000" in net.run("desk", *candles, check=False).stdout)
         lines = (tmp_path / f"{leader}.log").read_text().splitlines()
         assert "role primary" in " ".join(json.loads(line)["message"] for line in lines)
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import functools
 from datetime import date, time
+from functools import cache
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -217,7 +217,6 @@ def run_timers(venue: Recorder) -> list[str]:
     return seen
 
 
-@functools.cache
 def march_of(calendar: str) -> CalendarSessions:
     return sessions_of(calendar, date(2026, 3, 26), date(2026, 3, 31))
 
