@@ -7,6 +7,7 @@ import tomllib
 from collections import Counter
 from collections.abc import Callable
 from datetime import date, time
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -18,6 +19,7 @@ from exchange.files.text import read_text
 from exchange.model.spelling import choose, suggestion
 
 T = TypeVar("T")
+_type_info: Callable[[Any], inspect.Type] = cache(inspect.type_info)
 _PASTED = {"\u00a0": "a no-break space", "\u201c": "curly quotes", "```": "a code fence"}
 
 
@@ -54,7 +56,7 @@ def convert(table: Any, kind: type[T]) -> T:
     an unquoted TOML date or time.
     """
     try:
-        return msgspec.convert(_normalised(table, inspect.type_info(kind), ""), kind)
+        return msgspec.convert(_normalised(table, _type_info(kind), ""), kind)
     except msgspec.ValidationError as error:
         raise OperatorFault(str(error)) from error
 
