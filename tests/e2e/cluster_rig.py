@@ -123,11 +123,12 @@ class Cluster:
 async def clustered(tmp_path: Path, mode: str = "continue") -> AsyncIterator[Cluster]:
     """A cluster that serves; nothing in it may have failed in the end."""
     cluster = Cluster(tmp_path, mode)
-    await cluster.start()
-    try:
-        yield cluster
-    finally:
-        for name in list(cluster.running):
-            await cluster.stop(name)
+    with mock.patch("pysyncobj.syncobj.monotonicTime", cluster.clock.monotonic):
+        await cluster.start()
+        try:
+            yield cluster
+        finally:
+            for name in list(cluster.running):
+                await cluster.stop(name)
     told = {name: errors for name, errors in cluster.faults.items() if errors}
     assert not told, told

@@ -13,7 +13,7 @@ from storage import env, platform
 from storage.data_directory import INDEX_DATABASES
 from storage.errors import OutOfResourcesError
 from storage.verify import verify
-from tests.cli.conftest import Exctl, running
+from tests.cli.conftest import Exctl, forked, running
 from tests.tidy_source import ROOT
 from tests.waiting import until
 
@@ -69,7 +69,7 @@ def test_oversized_map_shrinks_by_default_and_fails_if_configured(tmp_path, monk
 
 def test_full_reader_slots_are_not_damage_and_the_node_frees_dead_ones(tmp_path):
     with ExitStack() as stack:
-        data = stack.enter_context(running(tmp_path / "data")).data
+        data = stack.enter_context(forked(tmp_path / "data")).data
         index = env.open_environment(data / "index", INDEX_DATABASES, readonly=True)
         stack.callback(index.close)
         command = [sys.executable, "-c", READERS, data / "index"]

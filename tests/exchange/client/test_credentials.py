@@ -22,7 +22,6 @@ from exchange.client import (
 from exchange.client.errors import Fault
 from exchange.config.node_config import AuthConfig, NodeConfig, TlsConfig
 from exchange.node.composition import Node
-from tests.waiting import TIMEOUT_S
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 TOKENS = {"alice": "member", "ann": "operator"}
@@ -185,7 +184,7 @@ async def test_tls_connects_by_host_name(tls_node: Node, certificates: Path) -> 
 
 async def reason_of(endpoint: str, tls: Tls | None) -> str:
     """Return the connection error's text; it must be raised well before the client's timeout."""
-    async with AsyncClient(endpoint, tls=tls, timeout=60) as client, asyncio.timeout(TIMEOUT_S):
+    async with AsyncClient(endpoint, tls=tls, timeout=60) as client, asyncio.timeout(20):
         with pytest.raises(UnavailableError) as refused:
             await client.list_members()
     assert refused.value.reason == "NOT_REACHED"
@@ -230,7 +229,8 @@ async def test_wrong_name_and_expired_certificate_are_explained(
     signer = ("-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial")
     openssl(certificates, "req", *KEY, "-keyout", "odd.key", "-out", "csr", "-subj", "/CN=odd")
     openssl(certificates, "x509", "-req", "-in", "csr", *signer, "-days", days, "-out", "odd.pem")
-    await asyncio.sleep(1)  # let the zero-day certificate expire
+    if days == "0":
+        await asyncio.sleep(1)  # let the zero-day certificate expire
     files = TlsConfig(str(certificates / "odd.pem"), str(certificates / "odd.key"))
     node = await started(
         NodeConfig(data_dir=str(certificates / "odd"), listen="127.0.0.1:0", tls=files)

@@ -24,8 +24,10 @@ from exchange.client.transport.streams import messages_of
 from exchange.errors import NotLeader
 from exchange.feeds.subscription import HistoryGone
 from exchange.rpc.translate.status import DETAILS_KEY, answer
+from tests.effort import often
 from tests.exchange.client.conftest import Venue, order_count
 from tests.exchange.client.lossy_proxy import LossyProxy
+from tests.waiting import TIMEOUT_S
 
 
 class Standby:
@@ -128,7 +130,7 @@ async def test_redirect_to_an_unreachable_leader_is_abandoned(venue: Venue) -> N
     standby = Standby("127.0.0.1:1")  # nobody listens there
     async with (
         serving(standby) as other,
-        AsyncClient(other, member="alice", timeout=5) as client,
+        AsyncClient(other, member="alice", timeout=TIMEOUT_S) as client,
     ):
         asking = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1.00"))
         await standby.was_asked(2)
@@ -192,7 +194,7 @@ async def test_blocked_event_loop_does_not_trigger_failover(venue: Venue) -> Non
         AsyncClient(f"{venue.endpoint},127.0.0.1:1", member="alice") as client,
         client.order_session(cancel_on_disconnect=True) as session,
     ):
-        for _ in range(3):
+        for _ in range(often(2, thorough=3)):
             waiting = await session.post([new_order("ABC", "buy", 1, "1.00")] * 2)
             asyncio.get_running_loop().call_soon(time.sleep, SILENT_S + 0.5)
             assert [len(await one) for one in waiting] == [2]
@@ -254,7 +256,7 @@ async def test_no_lease_switches_connection() -> None:
 async def test_connection_waiter_follows_a_redirect(venue: Venue) -> None:
     route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, "")  # nobody is there
     loop = asyncio.get_running_loop()
-    waiting = asyncio.create_task(route.ready(loop.time() + 5))
+    waiting = asyncio.create_task(route.ready(loop.time() + TIMEOUT_S))
     await asyncio.sleep(0.05)
     hint = {"leader_endpoint": venue.endpoint}
     route.on_fault(Fault("UNAVAILABLE", "NOT_LEADER", "", True, 0.0, hint), route.current)

@@ -22,7 +22,7 @@ from exchange.model.enums import ExecType, OrdStatus
 from exchange.model.reject import RejectReason
 from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 async def has_orders(client: AsyncClient) -> bool:
@@ -144,12 +144,17 @@ async def test_order_is_retried_after_a_lost_response(venue: Venue, proxy: Lossy
             assert [row.order_id for row in await witness.list_orders()] == [outcome.order_id]
 
 
-async def test_unanswered_order_raises_outcome_unknown(proxy: LossyProxy) -> None:
-    async with AsyncClient(proxy.endpoint, member="alice", timeout=0.8) as client:
+async def test_unanswered_order_raises_outcome_unknown(
+    proxy: LossyProxy, alice: AsyncClient
+) -> None:
+    async with AsyncClient(proxy.endpoint, member="alice") as client:
         await client.status()
+        client.timeout_s = 0.8
         proxy.loses_answers = True
         with pytest.raises(OutcomeUnknownError) as unknown:
             await client.submit_order("ABC", "buy", 5, "99", cl_ord_id="a1")
+        client.timeout_s = TIMEOUT_S
+        await eventually(alice.list_orders)
         proxy.loses_answers = False
         proxy.cut()
 

@@ -147,9 +147,10 @@ async def test_a_session_with_cancel_on_disconnect_is_not_resumed(
 async def test_failed_reconnect_reports_all_unanswered_ids(venue: Venue, proxy: LossyProxy) -> None:
     batch = orders(3)
     async with (
-        AsyncClient(proxy.endpoint, member="alice", timeout=0.5) as client,
+        AsyncClient(proxy.endpoint, member="alice") as client,
         client.order_session() as session,
     ):
+        client.timeout_s = 0.5
         proxy.loses_answers = True
         lost = await session.post(batch)
         proxy.target = "127.0.0.1:1"
@@ -174,9 +175,9 @@ async def test_cancelled_session_exits_without_waiting(venue: Venue, proxy: Loss
 
     async with AsyncClient(proxy.endpoint, member="alice", timeout=60) as client:
         trading = asyncio.create_task(trade())
-        await eventually(lambda: asyncio.sleep(0, bool(waiting)))
+        await eventually(lambda: bool(waiting))
         trading.cancel()
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(5):
             with pytest.raises(asyncio.CancelledError):
                 await trading
 
@@ -221,9 +222,9 @@ async def test_client_close_fails_all_pending_calls(proxy: LossyProxy) -> None:
     ]
     ended = asyncio.gather(*waiting, return_exceptions=True)
     moved = proxy.moved
-    await eventually(lambda: asyncio.sleep(0, proxy.moved > moved))
+    await eventually(lambda: proxy.moved > moved)
     await client.close()
-    async with asyncio.timeout(TIMEOUT_S):
+    async with asyncio.timeout(10):
         unknown = [type(error) for error in await ended]
         await session.close()
     assert unknown == [OutcomeUnknownError, OutcomeUnknownError, UnavailableError, UnavailableError]

@@ -22,7 +22,7 @@ from exchange.client.transport import endpoints
 from exchange.model.enums import Phase
 from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
-from tests.waiting import TIMEOUT_S
+from tests.waiting import TIMEOUT_S, eventually
 
 COUNT = 300
 
@@ -81,13 +81,17 @@ async def test_stream_subscribes_on_context_entry(alice: AsyncClient) -> None:
 
 
 async def test_closing_a_stream_ends_it_for_the_task_that_waits(alice: AsyncClient) -> None:
+    seen = []
+
     async def follow() -> int:
-        return len([report async for report in stream])
+        async for report in stream:
+            seen.append(report)  # noqa: PERF401 - the test watches the list grow
+        return len(seen)
 
     await enter(alice, 2)
     stream = alice.executions(1)
     following = asyncio.create_task(follow())
-    await asyncio.sleep(0.2)
+    await eventually(lambda: len(seen) == 2)
     with pytest.raises(RuntimeError, match="another task waits"):
         await anext(stream)
     await stream.aclose()
@@ -225,7 +229,7 @@ async def test_keepalive_detects_a_silent_connection(
         await anext(watching)  # grpc sends keepalive pings only while a call is open
         channel = client.line.channel
         proxy.freeze()
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(10):
             await channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
         proxy.thaw()
         await watching.aclose()

@@ -21,7 +21,7 @@ from exchange.rpc.access import connection_shedding as crowd_module
 from exchange.rpc.access.connection_shedding import Crowd
 from exchange.rpc.access.unauthenticated import Strangers
 from tests.exchange.gateway.venue import Venue, refused
-from tests.waiting import TIMEOUT_S, eventually
+from tests.waiting import eventually
 
 PROOF = "the operator's"
 KNOWN = (("authorization", f"Bearer {PROOF}"),)
@@ -247,7 +247,7 @@ async def test_who_holds_many_streams_keeps_nobody_out(
             held = [health_pb2_grpc.HealthStub(channel).Watch(request) for _ in range(4)]
             for stream in held:
                 await stream.read()
-            async with asyncio.timeout(TIMEOUT_S):
+            async with asyncio.timeout(10):
                 while True:
                     with suppress(aio.AioRpcError):  # while gRPC cancels those that are held
                         await health_pb2_grpc.HealthStub(venue.channel).Watch(request).read()

@@ -263,7 +263,10 @@ async def trade_more(rig: Rig) -> None:
 async def test_stopping_finishes_the_snapshot_that_is_under_way() -> None:
     original = ReferenceEngine.snapshot
 
+    began = threading.Event()
+
     def slow(self: ReferenceEngine) -> bytes:
+        began.set()
         time.sleep(0.1)
         return original(self)
 
@@ -271,7 +274,7 @@ async def test_stopping_finishes_the_snapshot_that_is_under_way() -> None:
         await rig.stock()
         with mock.patch.object(ReferenceEngine, "snapshot", slow):
             asked = asyncio.create_task(rig.core.create_snapshot())
-            await asyncio.sleep(0.02)
+            await eventually(began.is_set)
             await rig.core.stop()
     assert (await asked).log_index == 2
     assert [index for index, _, _ in rig.snapshots] == [2]

@@ -165,7 +165,7 @@ async def test_stopping_abandons_what_is_being_captured() -> None:
         asked = asyncio.create_task(rig.core.create_snapshot())
         waiting = asyncio.create_task(rig.core.digest())
         capture = await engine.has_begun(1)
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(10):
             await rig.core.stop()
         for task in (asked, waiting):
             with pytest.raises(NotServing, match="stopping"):
