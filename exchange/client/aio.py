@@ -43,7 +43,8 @@ class AsyncClient(
     def _set_units(self, units: UnitsName | None) -> None:
         super()._set_units(units)
         if units == "display":  # a subclass, so that other clients pay nothing for conversion
-            self.__class__ = display_class(type(self), AsyncClient)
+            own: type = type(self)
+            self.__class__ = display_class(own, AsyncClient)
 
     async def __aenter__(self) -> Self:
         return self

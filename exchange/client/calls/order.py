@@ -178,6 +178,7 @@ class OrderCalls(PlainCalls):
 
     async def prepare_order(
         self,
+        /,
         symbol: str,
         side: Side | str | int,
         qty: Number,
@@ -195,6 +196,7 @@ class OrderCalls(PlainCalls):
 
     async def prepare_replace(
         self,
+        /,
         symbol: str,
         orig_cl_ord_id: str = "",
         *,

@@ -30,7 +30,7 @@ def twin(client: Any, kind: type[Any]) -> Any:
 
 
 @functools.cache
-def display_class(own: type[Any], plain: type[Any]) -> type[Any]:
+def display_class(own: type, plain: type) -> type:
     """A subclass of `own` that converts around every public method of its base `plain`."""
     if own is not plain:
         return type(own.__name__, (own, display_class(plain, plain)), {})
@@ -80,7 +80,7 @@ def _start(
         )
     bound = bound_arguments(method, args, named)
     symbol = bound.arguments.get("symbol") or getattr(bound.arguments.get("request"), "symbol", "")
-    return symbol, method(*bound.args, **bound.kwargs)
+    return str(symbol), method(*bound.args, **bound.kwargs)
 
 
 def _views_like(client: Any, answer: Any) -> Any:

@@ -26,7 +26,7 @@ from exchange.client import (
 )
 from exchange.client.displayed import unit_of
 from exchange.client.rejections import explain_rejection
-from tests import service_rig
+from tests import service_rig, shard_rig
 from tests.tidy_source import ROOT
 
 BTC = "BTC-USD"
@@ -122,6 +122,37 @@ async def test_operators_services_and_negative_prices(tmp_path):
             assert (await anext(stream)).day.volume == 2
         await ops.adjust_position("bob", "bob", BTC, 7, price=100, reason="delivery")
         assert 7 * 10**8 in [one.qty for one in await bob.positions()]
+
+
+async def test_shards_and_their_views(tmp_path):
+    async with shard_rig.sharded(tmp_path) as v:
+
+        def trade():
+            with Client(v.admin.endpoints, member="alice", units="display") as client:
+                with client.order_session() as session:
+                    session.send([client.prepare_order(BTC, "buy", 2, 59000)])
+                client.submit_order("XYZ", "buy", 3, 24)
+                assert {(x.order_qty, x.price) for x in client.list_orders()} == {
+                    (2, 59000),
+                    (3, 24),
+                }
+                assert client.shard("s2").submit_order("XYZ", "buy", 1, 23).reports[0].price == 23
+                assert client.shard("s2").order_book("XYZ").bids[0].price == 24
+
+        await asyncio.to_thread(trade)
+
+
+async def test_an_old_report_keeps_the_decimals_of_its_time(venue, ops, shown):
+    await shown.submit_order(BTC, "buy", 2, 100, tif="ioc")
+    await ops.close_session(BTC)
+    changed = await ops.get_instrument(BTC)
+    changed.qty_decimals = 3
+    await ops.update_instrument(changed, ["qty_decimals"])
+    async with (
+        AsyncClient(venue.endpoint, member="alice", units="display") as later,
+        later.executions(1) as reports,
+    ):
+        assert (await anext(reports)).order_qty == 2
 
 
 async def test_the_blocking_client(venue):
