@@ -310,6 +310,7 @@ MOVED = {
     "exchange.gateway.door": "exchange.gateway.admission",
     "exchange.gateway.health_service": "exchange.rpc.health_service",
     "exchange.gateway.metrics": "exchange.rpc.metrics",
+    "exchange.gateway.ouch.listener:AUTO_OFFSET": "exchange.config.node_config:OUCH_OFFSET",
     "exchange.gateway.policies.account_scope": "exchange.rpc.account_scope",
     "exchange.gateway.policies.approvals:REQUEST_BYTES_MAX": "exchange.rpc.held_requests",
     "exchange.gateway.policies.kyc_gate:STATUSES": "exchange.rpc.access.kyc_status",

@@ -30,6 +30,7 @@ class Release(NamedTuple):
 RELEASES = {
     "0.1.0": Release("91856c86a494675c58a24d202c2f469c3938c75a", 8),
     "0.2.0": Release("44270c765f54457c9ca6bf8be2aff7043bf6f7e7", 9),
+    "0.3.0": Release("76a5a99f6e96a0c27172134f2ed70463eed3503a", 10),
 }
 
 

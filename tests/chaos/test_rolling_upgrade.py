@@ -62,7 +62,10 @@ async def upgrade_the_rest_and_activate(release, bent):
         await restart(bent.cluster, name, SERVE)
     async with bent.cluster.operator(WAIT_S) as operator:
         assert (await operator.status()).nodes[0].rules_version == RELEASES[release].rules
+        edition = "0.3" if release == "0.3.0" else "0.2"
+        assert (await operator.get_edition()).edition == edition
         assert (await operator.upgrade_rules()).changed == has_older_rules(release)
+        assert (await operator.get_edition()).edition == edition
         assert (await operator.status()).nodes[0].rules_version == NEWEST_RULES
         assert not (await operator.upgrade_rules()).changed
 

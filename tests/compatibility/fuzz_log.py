@@ -17,8 +17,9 @@ from tests.fuzz import course
 from tests.fuzz.steps import Entry
 
 SNAPSHOT_EVERY = 100
-RECORDED_SEEDS = (0, 1, 2, 3, 5, 11)
-"""Between them: assets, retirement, moves of symbols, and an upgrade with orders open."""
+RECORDED_SEEDS = {9: (0, 1, 2, 3, 5, 11), 10: (3, 4, 5, 8, 10, 23)}
+"""By rules version. Between them: assets, retirement, moves of symbols and an upgrade with orders
+open; from version 10 also forks, id scopes, margin and perpetuals."""
 
 
 def rows(rules, seed, commands):
@@ -28,7 +29,7 @@ def rows(rules, seed, commands):
     opening = (encode_command(EpochStarted(1, "n1")),)
     if rules == 8:
         entries.insert(0, Entry(0, opening))
-    elif entries[0].records != opening:  # otherwise the course activates the rules on its way
+    elif entries[0].records[:1] != opening:  # otherwise the course activates the rules on its way
         from exchange.model.rules_version import ActivateRules
 
         entries.insert(0, Entry(0, (*opening, encode_command(ActivateRules(rules, "first", "op")))))

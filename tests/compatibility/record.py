@@ -14,30 +14,34 @@ import lzma
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tarfile
 import tempfile
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import fuzz_log
+import module_lists
 import msgspec
 import venue_script as script
 from answers import outline, stable
 from interfaces import describe
-from visitor import configure, exchange, offline, reopen, visit
+from visitor import closed_port, configure, exchange, offline, reopen, run_postgres_tool, visit
 
+from exchange import __version__
 from exchange.model.rules_version import NEWEST_RULES
+from tests.conformance.postgres import postgres
 
 SHAPES = {
     "killed": "--single",
     "encrypted": "--single",
     "sharded": "--single --shards 2",
-    "cluster": "",
+    "postgres": "",
 }
+"""The flags of `exchange up`; without any it runs a cluster. Each venue ends by kill -9."""
+
 CHECKPOINT_S = 31
 """By then every service is due to save its state."""
 
@@ -53,9 +57,9 @@ time.time_ns = lambda: real.time_ns() + {0} * 10**9
 
 
 def run_all(v, text):
-    for words in script.lines(text):
-        if "exit" in (answer := v.exctl(words)):
-            raise RuntimeError(f"{words}: {answer}")
+    answers = ((words, v.exctl(words)) for words in script.lines(text))
+    if failed := [f"{words}: {answer}" for words, answer in answers if "exit" in answer]:
+        raise RuntimeError("\n".join(failed))
 
 
 def fill(v):
@@ -65,6 +69,8 @@ def fill(v):
     for member in ("alice", "mm2"):
         v.notes[member] = "{key}:{secret}".format(**v.exctl(f"apikey create --member {member}"))
     run_all(v, script.SETUP)
+    for name, words in script.PAYMENTS.items():
+        v.notes[name] = v.exctl(f"{words} --member alice")["id"]
     invitation = {"invitation": v.exctl("user invite rita")["invitation"]}
     v.notes["totp"] = v.rest("", "POST /auth/enrolment", invitation)["body"]["totpSecret"]
     enrolment = invitation | {"password": script.PASSWORD, "code": v.one_time_code()}
@@ -108,32 +114,36 @@ def pack(folder, archive, *, without):
     with tarfile.open(archive, "w:xz") as file:
         for path in sorted(folder.iterdir()):
             if path.name != without:
-                file.add(path, path.name, filter=stored)
+                file.add(path, path.name, filter=None if path.name == "backup" else stored)
 
 
 def trade(work, shape):
-    """Write the shape's archive; "killed" also gives "backup"."""
-    folder, notes = Path(tempfile.mkdtemp()), {"flags": SHAPES[shape]}
+    """Write the shape's archive; "sharded" also gives "backup"."""
+    folder, notes = Path(tempfile.mkdtemp()), {"flags": SHAPES[shape], "release": __version__}
     data, flags = folder / "data", f"--port 0 {SHAPES[shape]}"
-    with socket.socket() as deaf:  # refuses the webhooks, so that they stay queued
-        deaf.bind(("127.0.0.1", 0))
-        configure(folder, f"http://127.0.0.1:{deaf.getsockname()[1]}/")
+    with ExitStack() as cleanup:
         if shape == "encrypted":
             exchange(f"up --detach --no-services --data {data} {flags}")
             exchange(f"down --data {data}")
             for words in (
                 f"keygen {folder}/master.key",
+                f"keygen {folder}/personal.key",
                 f"enable {folder}/master.key --data {data}",
             ):
                 assert "exit" not in offline(f"encryption {words}")
+        closed = closed_port(cleanup)  # so that the webhooks stay queued
+        database = cleanup.enter_context(postgres()) if shape == "postgres" else ""
+        configure(folder, f"http://{closed}/", closed, database)
         with visit(folder, notes, flags) as v:
             fill(v)
             run_all(v, script.TAIL)
             (folder / "notes.json").write_text(json.dumps(notes))
-            if shape == "killed":
-                assert "exit" not in offline(f"backup create {folder}/backup --data {data}")
+            if shape == "sharded":
+                assert "exit" not in offline(f"venue backup {folder}/backup --data {data}")
                 pack(folder, work / "backup.tar.xz", without="data")
             kill(data)
+        if database:
+            run_postgres_tool("pg_dump", database, "--no-owner", "-f", folder / "postgres.sql")
     pack(folder, work / f"{shape}.tar.xz", without="backup")
     shutil.rmtree(folder)
 
@@ -167,7 +177,7 @@ def at(days, work, *call):
 
 def record_venue(out, shape):
     at(-400, out, "trade", shape)
-    for made in (shape, "backup") if shape == "killed" else (shape,):
+    for made in (shape, "backup") if shape == "sharded" else (shape,):
         record_answers(out, made)
 
 
@@ -186,13 +196,14 @@ def write_json(path, document):
 
 def record_interfaces(out):
     write_json(out / "interfaces.json.gz", describe(imported=False))
+    module_lists.record(Path.cwd(), out)
     buf = Path(sys.executable).with_name("buf")
     subprocess.check_call([buf, "build", "proto", "--exclude-source-info", "-o", out / "api.binpb"])
     with tarfile.open(out / "examples.tar.xz", "w:xz") as archive:
         for example in sorted(Path("examples").glob("*.py")):
             archive.add(example, example.name)
-    for seed in fuzz_log.RECORDED_SEEDS:
-        log = msgspec.msgpack.encode(list(fuzz_log.rows(NEWEST_RULES, seed, 3000)))
+    for seed in fuzz_log.RECORDED_SEEDS[NEWEST_RULES]:
+        log = msgspec.msgpack.encode(list(fuzz_log.rows(NEWEST_RULES, seed, 3500)))
         (out / f"rules-{seed}.msgpack.xz").write_bytes(lzma.compress(log))
 
 

@@ -1,4 +1,4 @@
-"""Programs of both releases, and data of 0.1.0, keep working. `record.py` records a release."""
+"""Programs of every release, and data of 0.1.0, keep working. `record.py` records a release."""
 
 from __future__ import annotations
 
@@ -13,10 +13,11 @@ import pytest
 
 from chaos.checks.journal_reader import entries
 from exchange.client import instrument
+from exchange.config.node_config import OuchConfig
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from tests.cli.conftest import Exctl, Up, exchange, own_settings  # noqa: F401
 from tests.compatibility.interfaces import breaks, describe
-from tests.compatibility.visitor import relocate
+from tests.compatibility.visitor import ONE_PROCESS, relocate
 from tests.released_build import RELEASES
 from tests.tidy_source import ROOT
 
@@ -38,8 +39,13 @@ def test_the_grpc_api_has_no_breaking_change(release):
     assert (done.returncode, done.stdout) == (0, ""), done.stderr
 
 
+@pytest.fixture(scope="module")
+def present():
+    return describe(imported=True)
+
+
 @each_release
-def test_commands_flags_config_keys_and_python_names_remain(release):
+def test_commands_flags_config_keys_and_python_names_remain(release, present):
     released = json.loads(gzip.decompress((HERE / release / "interfaces.json.gz").read_bytes()))
     if release == "0.1.0":
         python = released["python"]
@@ -48,8 +54,12 @@ def test_commands_flags_config_keys_and_python_names_remain(release):
         default = python["exchange.client"]["instrument"]["max_order_qty"].pop("default")
         coin = instrument("A", "crypto", currency="USD", mic="XLCK", tick_size=1)
         assert coin.max_order_qty == default
+    if release == "0.3.0":  # these now follow the edition, which must give the released default
+        for key in ("strict", "day_events"):
+            default = released["config"]["ouch"]["keys"][key].pop("default")
+            assert OuchConfig().is_on(f"ouch.{key}", "0.3") == default
 
-    assert list(breaks(released, describe(imported=True))) == []
+    assert list(breaks(released, present)) == []
 
 
 @pytest.mark.parametrize(
@@ -59,6 +69,7 @@ def test_a_break_is_caught(new):
     assert len(list(breaks({"a": {"position": 0}}, new))) == 1
 
 
+@pytest.mark.slow
 @each_release
 def test_the_released_examples_run(release, tmp_path):
     unpack(release, "examples", tmp_path)
@@ -88,14 +99,17 @@ def released_fields(answer, released):
     return answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stopped", "killed"])
-@pytest.mark.parametrize("shape", ["single", pytest.param("cluster", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("shape", ["single", "cluster"])
 def test_a_released_directory_opens_whole_and_trades(shape, end, tmp_path):
     unpack("0.1.0", f"{shape}-{end}", tmp_path)
     data, answers = tmp_path / "data", json.loads((tmp_path / "answers.json").read_text())
     del answers["digest"]
     del answers["book ABC"]["status"]["transact_time"]  # of the restart, in 0.1.0 too
     relocate(data)
+    if (shape, end) != ("single", "killed"):  # that one has the default processes
+        (data / "services.toml").write_text(ONE_PROCESS)
     flags = ["--single", "--port", "0"] if shape == "single" else []
     started = exchange("up", "--detach", "--data", str(data), *flags)
     try:
@@ -110,5 +124,9 @@ def test_a_released_directory_opens_whole_and_trades(shape, end, tmp_path):
         coin = exctl.json("instrument", "add", "C", "--asset-class", "crypto", "--tick", "1")
         assert coin["max_order_qty"] == str(2**40)
         assert "cluster upgrade" in exctl("member", "import", "-", stdin="name\nnew").stderr
+        assert exctl.json("edition", "show")["edition"] == "0.2"
+        if shape == "single":  # a cluster's nodes may still be joining
+            assert exctl.json("cluster", "upgrade", "--yes")["changed"]
+            assert exctl.json("edition", "show")["edition"] == "0.2"
     finally:
         exchange("down", "--data", str(data))

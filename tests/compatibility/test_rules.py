@@ -32,9 +32,17 @@ def check_replay(log, rules):
         assert engine.rules_version == rules
 
 
-@pytest.mark.parametrize("seed", RECORDED_SEEDS)
-def test_a_recorded_log_of_rules_9_gives_the_released_events_and_snapshots(seed):
-    check_replay(lzma.decompress((HERE / "0.2.0" / f"rules-{seed}.msgpack.xz").read_bytes()), 9)
+@pytest.mark.parametrize(
+    ("release", "seed"),
+    [
+        pytest.param(name, seed, marks=[pytest.mark.slow] if number else [])
+        for name, release in RELEASES.items()
+        for number, seed in enumerate(RECORDED_SEEDS.get(release.rules, ()))
+    ],
+)
+def test_a_recorded_log_gives_the_released_events_and_snapshots(release, seed):
+    log = (HERE / release / f"rules-{seed}.msgpack.xz").read_bytes()
+    check_replay(lzma.decompress(log), RELEASES[release].rules)
 
 
 @pytest.mark.timeout(1200)

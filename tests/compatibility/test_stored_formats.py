@@ -33,7 +33,23 @@ STORES = {
     "surveillance": "surveillance.schema",
     "webhooks": "runtime.webhooks",
 }
+_UNCHANGED = dict.fromkeys(("algos", "audit", "fix", "webhooks"), (1, 0))
+RELEASED_STORES = {
+    "0.2.0": {**_UNCHANGED, "clearing": (2, 0), "identity": (1, 0), "surveillance": (2, 0)},
+    "0.3.0": {
+        **_UNCHANGED,
+        "clearing": (3, 0),
+        "consolidator": (1, 0),
+        "funding": (2, 0),
+        "identity": (1, 4),
+        "orders": (1, 0),
+        "surveillance": (2, 1),
+    },
+}
+"""Each store's version and number of additions."""
+
 DOCUMENTS = {
+    "consolidator": "services.consolidator.supply:Seen",
     "algos": """services.algos.desk:Ticket services.algos.execution.parent:Child
         services.algos.making.obligations:Tally""",
     "audit": "services.audit.trail:Tip services.audit.blocks:Block",
@@ -47,7 +63,11 @@ DOCUMENTS = {
         rpc.held_requests:Held gateway.ouch.stream:Session sequencer.delay_line:Fairness
         model.shards:ShardEntry,Placement,Progress,Control model.shard_moves:Move,Debit
         feeds.adjustments:_Stored feeds.indices:Index services.algos.desk:Ticket
-        services.surveillance.cases:Step services.surveillance.watch_lists:Entry""",
+        services.surveillance.cases:Step services.surveillance.watch_lists:Entry
+        model.payments:AssetTerms model.shard_moves:Total services.funding.payouts:Handover
+        services.identity.accounts.limits:Limit services.runtime.announcements:Announcement
+        services.web.binance.listen_keys:Grant""",
+    "move records": "model.shard_moves:Step",
 }
 """The types that are stored as JSON or MessagePack and cannot be rebuilt, by format."""
 
@@ -70,14 +90,14 @@ def schema_of(engine):
     }
 
 
-async def migrated(name, path, *versions):
+async def migrated(name, path, *versions, additions=0):
     """The schema of a database after migrating to each of the versions in turn."""
     store = Store(name, f"sqlite:///{path}")
     try:
         for version in versions:
             await store.migrate(module_of(name).MIGRATIONS[:version])
-            if version is None:
-                await store.extend(getattr(module_of(name), "ADDITIONS", ()))
+            steps = getattr(module_of(name), "ADDITIONS", ())
+            await store.extend(steps if version is None else steps[:additions])
         return schema_of(store.engine)
     finally:
         await store.close()
@@ -86,21 +106,24 @@ async def migrated(name, path, *versions):
 @pytest.fixture(scope="module")
 def released(tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
-    with tarfile.open(HERE / "0.2.0/killed.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
-    return folder / "data/services"
+    for release in RELEASED_STORES:
+        with tarfile.open(HERE / release / "killed.tar.xz") as archive:
+            stores = [one for one in archive if ".sqlite" in one.name]
+            archive.extractall(folder / release, stores, filter="data")
+    return folder
 
 
-@pytest.mark.parametrize("name", sorted(STORES.keys() - {"consolidator", "funding", "orders"}))
-async def test_released_migrations_give_the_released_schema(name, released, tmp_path):
-    path = released / (
-        "surveillance/webhooks.sqlite" if name == "webhooks" else f"{name}/store.sqlite"
-    )
-    version = 2 if name in {"clearing", "surveillance"} else 1
+@pytest.mark.parametrize(
+    ("release", "name"), [(one, name) for one, names in RELEASED_STORES.items() for name in names]
+)
+async def test_released_migrations_give_the_released_schema(release, name, released, tmp_path):
+    file = "surveillance/webhooks.sqlite" if name == "webhooks" else f"{name}/store.sqlite"
+    path = released / release / "data/services" / file
+    version, additions = RELEASED_STORES[release][name]
     schema = await migrated(name, path)
 
     assert schema
-    assert await migrated(name, tmp_path / "old", version) == schema
+    assert await migrated(name, tmp_path / "old", version, additions=additions) == schema
     assert await migrated(name, path, None) == await migrated(name, tmp_path / "new", None)
 
 

@@ -1,4 +1,4 @@
-"""Venues that release 0.2.0 left behind open whole, and every protocol answers as it did there."""
+"""Venues that a release left behind open whole, and every protocol answers as it did there."""
 
 from __future__ import annotations
 
@@ -18,28 +18,40 @@ from tests.compatibility.visitor import TIMEOUT_S, exchange, reopen, visit
 from tests.released_build import released_python
 
 RELEASE = Path(__file__).with_name("0.2.0")
-SLOW_SHAPES = ("sharded", "encrypted", "backup", "cluster")
+VENUES = {
+    "0.2.0": ("killed", "sharded", "encrypted", "backup", "cluster"),
+    "0.3.0": ("killed", "sharded", "encrypted", "backup", "postgres"),
+}
+ALARMED = {"0.3.0": ("consolidator", "itch")}
+"""The outside feed is down, and the perpetual's largest order does not fit into ITCH. A restore
+also pauses withdrawals."""
 
 
-def running_versions(v):
+def running_versions(v, alarmed=()):
     """Wait until every service runs, which after a kill takes as long as a lease."""
     deadline = time.monotonic() + TIMEOUT_S
     while True:
         answer = v.exctl("service list")
-        if {one["state"] for one in answer.get("services", ())} == {"running"}:
-            return {one["version"] for one in answer["services"]}
+        rows = [one for part in answer.get("output", [answer]) for one in part.get("services", ())]
+        is_healthy = "exit" not in answer or (
+            alarmed and all(one["healthy"] or one["name"] in alarmed for one in rows)
+        )
+        if is_healthy and {one["state"] for one in rows} == {"running"}:
+            return {one["version"] for one in rows}
         assert time.monotonic() < deadline, answer
         time.sleep(0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "shape", ["killed", *(pytest.param(shape, marks=pytest.mark.slow) for shape in SLOW_SHAPES)]
+    ("release", "shape"), [(release, shape) for release in VENUES for shape in VENUES[release]]
 )
-def test_a_released_venue_has_its_content_and_gives_the_released_answers(shape, tmp_path):
-    released = json.loads(gzip.decompress((RELEASE / f"{shape}.json.gz").read_bytes()))
+def test_a_released_venue_has_its_content_and_gives_the_released_answers(release, shape, tmp_path):
+    folder = RELEASE.with_name(release)
+    released = json.loads(gzip.decompress((folder / f"{shape}.json.gz").read_bytes()))
     found = []
-    with reopen(RELEASE / f"{shape}.tar.xz", tmp_path) as v:
+    with reopen(folder / f"{shape}.tar.xz", tmp_path) as v:
         deadline = time.monotonic() + TIMEOUT_S
         for questions in script.parts(shape):
             for label, question in questions(v):
@@ -51,7 +63,13 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(shape, 
                     time.sleep(0.1)
                 found += changed
         found += differences(released.pop("webhook"), v.webhooks.get(timeout=TIMEOUT_S), "webhook")
-        running_versions(v)
+        alarmed = ALARMED.get(release, ()) + (("funding",) if script.has_forked(v) else ())
+        running_versions(v, alarmed)
+        before = v.exctl("edition show")
+        assert (before["edition"], before["is_named"]) == (release.removesuffix(".0"), False)
+        if v.notes["flags"]:  # a cluster's nodes may still be joining
+            assert "exit" not in (upgraded := v.exctl("cluster upgrade --yes")), upgraded
+            assert v.exctl("edition show") == before | {"is_named": release == "0.2.0"}
 
     assert not found, "\n".join(found)
     assert not released
@@ -62,7 +80,7 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(shape, 
 def test_the_release_reads_what_this_build_wrote_before_the_rules_are_upgraded(tmp_path):
     queries = ("audit key", "clearing trades", "user list", "kyc list", "algo list --member alice")
     queries += ("candles ABC --from 2020-01-01", 'history query "FROM trades ORDER BY ALL"')
-    with reopen(RELEASE / "killed.tar.xz", tmp_path) as v:
+    with reopen(RELEASE / "killed.tar.xz", tmp_path, settings="") as v:
         for questions in (script.resumed_sessions, script.trading):
             for _, question in questions(v):
                 question()

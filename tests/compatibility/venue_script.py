@@ -41,12 +41,40 @@ order submit --member bob --cl-ord-id w1 XYZ buy 5 25
 order submit --member bob --cl-ord-id w2 XYZ buy 5 25
 order submit --member bob --cl-ord-id w3 XYZ buy 5 25
 algo submit --member alice ABC buy 2 --strategy twap --duration 1s --limit 61
+party set alice --name "Alice Example AG" --country DE --bic EXAMDEFF
+funding set USD --deposit-address "Example Bank 12345678" --withdrawal-fee 5
+withdrawal allow USD DE89370400440532013000 --member alice
+member add fund
+cash adjust fund fund USD 9000 --reason capital
+cash adjust mm1 mm1 USD 50000 --reason wire
+instrument add P-PERP --asset-class future --currency USD --tick 0.1 --qty-decimals 3
+perpetual set P-PERP --insurance-member fund --tier 50000:20:0.01 --funding-interval 10s
+session open P-PERP
+marks set P-PERP --index 2000 --valid 1h
+perpetual margin P-PERP add 3000 --member alice
+perpetual margin P-PERP add 4000 --member mm1
+perpetual leverage P-PERP 10 --mode isolated --member alice
+order submit --member mm1 --cl-ord-id p1 P-PERP sell 1.5 2000 --tif GTC
+order submit --member alice --cl-ord-id p2 P-PERP buy 0.75 2000
 """
+PAYMENTS = {
+    "deposited": "deposit request USD 5000",
+    "announced": "deposit request USD 70",
+    "paid": "withdrawal request USD 1200 DE89370400440532013000",
+    "claimed": "withdrawal request USD 300 DE89370400440532013000",
+    "in_review": "withdrawal request USD 40 DE89370400440532013000",
+}
 FILES = {
     "sanctions.csv": "name,id\nExample Holdings,EU-1\n",
     "owners.csv": "owner,member\ngroup,bob\ngroup,mm1\n",
 }
 MIDDLE = """
+perpetual set P-PERP --funding-interval 8h
+funding settle {deposited} completed --reference "wire 4711"
+funding approve {paid}
+funding claim {paid}
+funding settle {paid} completed --reference "wire 4712"
+liabilities publish
 surveillance comment {alert} "asked the member"
 clearing settle --through {settle}
 audit seal
@@ -58,6 +86,9 @@ history query "SELECT count(*) FROM trades"
 snapshot create
 """
 TAIL = """
+funding approve {claimed}
+funding claim {claimed}
+order submit --member alice --cl-ord-id p3 P-PERP buy 0.125 2000
 order submit --member bob --cl-ord-id b4 ABC sell 2 99.50
 order replace --member mm1 m1 --qty 60
 bust 1 --reason error --yes
@@ -144,6 +175,40 @@ account openOrders allOrders?symbol=ABC myTrades?symbol=ABC order?symbol=ABC&ord
 """
 STORED_CHANNELS = ("book", "quotes", "book-orders", "status", "trades", "portfolio", "executions")
 
+STORED_SINCE_0_3 = """
+order history --member mm1
+order fills --member alice
+order trades ABC
+party show alice
+funding assets
+deposit list
+withdrawal list
+withdrawal allowed --member alice
+liabilities show
+liabilities verify --member alice
+perpetual show P-PERP
+perpetual positions --member alice
+perpetual wallets --member mm1
+perpetual funding P-PERP
+perpetual income --member alice
+consolidated trades ABC
+"""
+STORED_REST_SINCE_0_3 = """
+/order-history /market-data/trade-history/ABC /deposits /deposits/address?asset=USD /withdrawals
+/withdrawal-addresses /funding/assets /liabilities /liabilities/proof /perpetuals/account
+/perpetuals /perpetuals/income /perpetuals/funding-rates?symbol=P-PERP /consolidated/trades/ABC
+/amounts-owed /marks /margin-terms /trading-costs/ABC
+"""
+STORED_FUTURES = "v1/exchangeInfo v1/leverageBracket v1/openOrders v3/account v3/positionRisk"
+CHANGES_SINCE_0_3 = """
+funding settle {claimed} completed --reference "wire 4713"
+funding settle {announced} completed --reference "wire 4711"
+withdrawal cancel {in_review}
+order submit --member alice --cl-ord-id p3 P-PERP buy 0.125 2000
+perpetual margin P-PERP add 10 --member alice
+order cancel --member mm1 p1
+"""
+
 CHANGES = """
 order submit --member bob --cl-ord-id b4 ABC sell 2 99.50
 order submit --member bob --cl-ord-id b5 ABC sell 1 99.50
@@ -185,10 +250,22 @@ def lines(text):
     return text.strip().splitlines()
 
 
+def is_since_0_3(notes):
+    return "release" in notes
+
+
+def has_forked(v):
+    """From rules version 10, a restore starts a new history, with new ITCH and FIX sessions."""
+    return is_since_0_3(v.notes) and (v.folder / "backup").exists()
+
+
 def log_on(v):
     """A FIX session and the answer to its Logon."""
     fix, (key, secret) = v.fix(), v.notes["mm2"].split(":")
-    return fix, fix.ask(f"35=A|98=0|108=300|553={key}|554={secret}")
+    reset = ""
+    if has_forked(v):
+        fix.next_out, reset = 1, "141=Y|"
+    return fix, fix.ask(f"35=A|98=0|108=300|{reset}553={key}|554={secret}")
 
 
 def subscribe(v, channel):
@@ -206,7 +283,8 @@ def stored_content(v):
     for words in (*lines(STORED), f"itch listen --start 1 --limit {6 if is_sharded else 20}"):
         yield f"exctl {words}", partial(v.exctl, words)
     for words in lines(STORED_ON_S2) if is_sharded else ():
-        yield f"exctl s2 {words}", partial(v.exctl, f"--shard s2 {words}")
+        if not (has_forked(v) and words.startswith("itch")):  # it would wait for more messages
+            yield f"exctl s2 {words}", partial(v.exctl, f"--shard s2 {words}")
     for path in STORED_REST.split():
         yield f"REST {path}", partial(v.rest, "alice", f"GET {path}")
     for user, paths in (("", STORED_BINANCE), ("alice", STORED_BINANCE_SIGNED)):
@@ -214,6 +292,13 @@ def stored_content(v):
             yield f"Binance {path}", partial(v.binance, user, f"GET {path}")
     for channel in STORED_CHANNELS:
         yield f"WebSocket {channel}", lambda channel=channel: subscribe(v, channel)[0]
+    if is_since_0_3(v.notes):
+        for words in lines(STORED_SINCE_0_3):
+            yield f"exctl {words}", partial(v.exctl, words)
+        for path in STORED_REST_SINCE_0_3.split():
+            yield f"REST {path}", partial(v.rest, "alice", f"GET {path}")
+        for path in STORED_FUTURES.split():
+            yield f"Binance futures {path}", partial(v.binance, "alice", f"GET /fapi/{path}")
 
 
 def resumed_sessions(v):
@@ -223,7 +308,8 @@ def resumed_sessions(v):
     yield "sign in", partial(v.rest, "", "POST /auth/sign-in", sign_in)
     v.session, logon = log_on(v)
     yield "FIX logon", lambda: logon
-    yield "FIX resend", partial(v.session.ask, "35=2|7=2|16=4", 3)
+    if not has_forked(v):
+        yield "FIX resend", partial(v.session.ask, "35=2|7=2|16=4", 3)
 
 
 def trading(v):
@@ -255,6 +341,8 @@ def trading(v):
         yield f"WebSocket update {name}", receive
     request = {"id": 1, "method": "depth", "params": {"symbol": "XYZ"}}
     yield "Binance WebSocket API", v.websocket("/ws-api/v3", request)
+    for words in lines(CHANGES_SINCE_0_3) if is_since_0_3(v.notes) else ():
+        yield f"exctl changes {words}", partial(v.exctl, words)
 
 
 def figures(v):
@@ -286,6 +374,6 @@ def figures(v):
 
 def parts(shape):
     """What a venue is asked. A restored one may issue other ids, so it does not trade."""
-    if shape in {"killed", "sharded"}:
+    if shape in {"killed", "sharded", "postgres"}:
         return stored_content, resumed_sessions, trading, figures
     return stored_content, resumed_sessions

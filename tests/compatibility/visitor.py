@@ -20,6 +20,7 @@ import threading
 import time
 from contextlib import ExitStack, closing, contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from unittest import mock
 
 import aiohttp
@@ -37,16 +38,29 @@ from exchange.node.composition import Node
 from exchange.services.runtime import Service
 from exchange.services.runtime.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
+from tests.conformance.judges import program
+from tests.conformance.postgres import postgres
 
 TIMEOUT_S = 60
 SERVICES = """
 web = {{ listen = "127.0.0.1:0", read_rate = 10000 }}
-fix = {{ listen = "127.0.0.1:0", keep_days = 36500 }}
+fix.listen = "127.0.0.1:0"
+fix.keep_days = 36500
 itch = {{ replay_listen = "127.0.0.1:0", snapshot_listen = "127.0.0.1:0" }}
 marketdata.tape_days = 3650
 identity.aml.thresholds.USD = "50000"
-surveillance = {{ webhook_urls = ["{0}"], webhook_secret_file = "{1}" }}
+surveillance.webhook_urls = ["{0}"]
+surveillance.webhook_secret_file = "{1}"
 """
+SERVICES_SINCE_0_3 = """
+orders.unfilled_days = 0
+consolidator.keep_days = 10000
+consolidator.feeds = [{{ name = "east", address = "{0}", symbols = ["ABC"] }}]
+"""
+ONE_PROCESS = "split = false\n"
+"""For services.toml: a start then imports the libraries once."""
+
+SQL_STORES = "algos audit clearing consolidator fix funding identity orders surveillance"
 
 
 def exchange(words, python=(sys.executable,)):
@@ -68,13 +82,33 @@ def offline(words):
     return documents[0] if len(documents) == 1 else documents
 
 
-def configure(folder, webhook_url):
+def closed_port(cleanup):
+    """An address of ours that refuses connections."""
+    bound = cleanup.enter_context(socket.socket())
+    bound.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{bound.getsockname()[1]}"
+
+
+def run_postgres_tool(name, url, *arguments):
+    tool = program(name, *Path("/usr/lib/postgresql").glob("*/bin"))
+    subprocess.run([tool, "--dbname", url, *arguments], check=True, stdout=subprocess.DEVNULL)
+
+
+def configure(folder, webhook_url, feed="", database="", first=""):
     """Put the services on ports of their own, and keep data of any age."""
     secret = folder / "webhook.secret"
     secret.write_text("a secret for this test only")
     (folder / "data").mkdir(exist_ok=True)
-    for place in (folder / "data", *folder.glob("data/shards/s2")):
-        (place / "services.toml").write_text(SERVICES.format(webhook_url, secret))
+    text = first + SERVICES.format(webhook_url, secret)
+    for place in folder.glob("data/shards/s2"):
+        (place / "services.toml").write_text(text)
+    if feed:
+        text += SERVICES_SINCE_0_3.format(feed)
+    if database:
+        text += "".join(f'{name}.database = "{database}"\n' for name in SQL_STORES.split())
+    if (key := folder / "personal.key").exists():
+        text += f'personal_data_key_file = "{key}"\n'
+    (folder / "data/services.toml").write_text(text)
 
 
 class Fix:
@@ -258,24 +292,31 @@ def relocate(data):
 
 
 @contextmanager
-def reopen(archive, folder):
+def reopen(archive, folder, settings=ONE_PROCESS):
     """Visit a recorded venue or backup. Its queued webhooks arrive in the visitor's `webhooks`."""
     with tarfile.open(archive) as file:
         file.extractall(folder, filter="data")
     data, notes = folder / "data", json.loads((folder / "notes.json").read_text())
     if not data.exists():
-        assert "exit" not in (done := offline(f"backup restore {folder}/backup --data {data}")), (
-            done
-        )
+        verb = "venue" if (folder / "backup/venue.json").exists() else "backup"
+        done = offline(f"{verb} restore {folder}/backup --data {data}")
+        assert "exit" not in done, done
     relocate(data)
     with ExitStack() as cleanup:
         if (key := folder / "master.key").exists():
             cleanup.enter_context(mock.patch.dict(os.environ, LOCKSTEP_ENCRYPTION_KEY=str(key)))
         server = cleanup.enter_context(HTTPServer(("127.0.0.1", 0), _Webhook))
         server.received, url = queue.Queue(), f"http://127.0.0.1:{server.server_port}/"
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
         cleanup.callback(server.shutdown)
-        configure(folder, url)
+        database = ""
+        if (dump := folder / "postgres.sql").exists():
+            database = cleanup.enter_context(postgres())
+            # Older versions of psql do not know these two commands.
+            dump.write_text(re.sub(r"(?m)^\\(un)?restrict .*", "", dump.read_text()))
+            run_postgres_tool("psql", database, "-X", "-v", "ON_ERROR_STOP=1", "-f", dump)
+        has_feed = (data / "services/consolidator").exists()
+        configure(folder, url, closed_port(cleanup) if has_feed else "", database, settings)
         with closing(sqlite3.connect(data / "services/surveillance/webhooks.sqlite")) as db, db:
             db.execute("UPDATE outbox SET url = ?", (url,))
         flags = f"--port 0 {notes['flags']}" if notes["flags"] else ""
