@@ -96,7 +96,7 @@ async def main() -> None:
     parser.add_argument("--steps", type=int, default=1_000_000)
     parser.add_argument("--pause-s", type=float, default=1.0)
     options = parser.parse_args()
-    async with AsyncClient(options.endpoints, member=options.member) as client:
+    async with AsyncClient(options.endpoints, member=options.member, units="raw") as client:
         maker = MarketMaker(client, options.symbol)
         following = asyncio.create_task(maker.follow_executions())
         try:

@@ -172,7 +172,10 @@ class Displayed:
 
     def __repr__(self) -> str:
         fields = (f"{one.name}={getattr(self, one.name)!r}" for one, _ in self.raw.ListFields())
-        return f"{self.raw.DESCRIPTOR.name}({', '.join(fields)})"
+        try:
+            return f"{self.raw.DESCRIPTOR.name}({', '.join(fields)})"
+        except LookupError:
+            return f"{self.raw.DESCRIPTOR.name}(in API units: {self.raw})"
 
     def _field(self, name: str) -> Any:
         kind = self.raw.DESCRIPTOR

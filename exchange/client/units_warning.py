@@ -10,6 +10,9 @@ from exchange.client.decimals import decimal_of
 
 log = logging.getLogger("lockstep.client")
 
+SYMBOLS_MAX = 10
+"""How many symbols a client checks, since each costs a lookup."""
+
 
 class UnitsWarning(UserWarning):
     """An int quantity means less than it seems to, such as 2 for 0.002 BTC."""
@@ -20,11 +23,12 @@ class UnitsCheck:
 
     def __init__(self, *, is_on: bool) -> None:
         self.is_on = is_on
-        self._checked = {""}
+        self._checked = set[str]()
 
     def claim(self, symbol: str) -> bool:
         """Whether to check this symbol now; True at most once."""
-        if not self.is_on or symbol in self._checked:
+        is_new = symbol and symbol not in self._checked
+        if not (self.is_on and is_new and len(self._checked) < SYMBOLS_MAX):
             return False
         self._checked.add(symbol)
         return True

@@ -172,7 +172,7 @@ class OrderCalls(PlainCalls):
                 scale=scale,
             )
         )
-        if self._units_check.is_on:
+        if self._units_check.is_on and outcome.reports:
             await self._check_units(outcome.reports[0].symbol, *given)
         return outcome
 

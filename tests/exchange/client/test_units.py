@@ -26,6 +26,7 @@ from exchange.client import (
 )
 from exchange.client.displayed import unit_of
 from exchange.client.rejections import explain_rejection
+from exchange.client.units_warning import UnitsCheck
 from tests import service_rig, shard_rig
 from tests.tidy_source import ROOT
 
@@ -182,6 +183,12 @@ async def test_unnamed_units_warn_once_and_keep_their_meaning(venue, alice, recw
     assert (outcome.reports[0].order_qty, lookups.call_count) == (2, 3)
 
 
+def test_only_the_first_symbols_are_looked_up():
+    check = UnitsCheck(is_on=True)
+
+    assert sum(check.claim(f"S{number}") for number in range(1000)) == 10
+
+
 async def test_no_lookup_or_warning_hides_an_outcome(shown, alice, bob, caplog):
     with warnings.catch_warnings(action="error", category=UnitsWarning):
         assert not (await bob.submit_order(BTC, "buy", 2, "100")).is_rejected
@@ -190,6 +197,7 @@ async def test_no_lookup_or_warning_hides_an_outcome(shown, alice, bob, caplog):
         placed = await alice.submit_order(BTC, "buy", 2, "100")
         canceled = await shown.cancel_order(placed.cl_ord_id)
     assert canceled.ord_status.name == "CANCELED"
+    assert "order_qty: 2" in repr(canceled)
     with pytest.raises(LookupError, match="the call succeeded"):
         _ = canceled.reports[0].order_qty
 
