@@ -11,7 +11,17 @@ SHELL := /bin/bash
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.setup-stamp
-PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+RUN_STAMP := $(VENV)/.run-stamp
+INSTALLER := $(VENV)/.installer-stamp
+UV := $(VENV)/.uv-stamp
+RUN_PACKAGES := $(VENV)/.run-packages-stamp
+ALL_PACKAGES := $(VENV)/.all-packages-stamp
+NATIVE := $(VENV)/.native-stamp
+BUILD_INPUTS := pyproject.toml setup.py $(shell find exchange -name '*.[ch]pp')
+BUILD_LOG := $(VENV)/build.log
+# --no-deps: the lock is closed over its dependencies.
+PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-compile
+INSTALL := tools/pip-install $(BIN)/python --no-deps
 BIOME_VERSION := 2.6.11
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
 BIOME := $(BIOME_HOME)/node_modules/.bin/biome
@@ -30,17 +40,20 @@ JOBS ?= 4
 # that the tests start would compile the whole program again, half a second each time.
 export PYTHONDONTWRITEBYTECODE :=
 
-# With ccache installed, a native module whose sources have not changed is not compiled again.
+# With ccache installed, unchanged sources are not compiled again. The engine is still linked.
 export PATH := $(addsuffix :,$(wildcard /usr/lib/ccache))$(PATH)
 
 ##@ Use
-.PHONY: setup run
-setup: $(STAMP) ## prepare .venv with .venv/bin/exchange and .venv/bin/exctl
+.PHONY: setup packages run
+setup: $(STAMP) ## prepare .venv with exchange, exctl, every extra and the development tools
 
-run: $(STAMP) ## set up, start a cluster of four on loopback until Ctrl-C; ARGS=--demo trades
+packages: $(ALL_PACKAGES) ## the part of setup that needs no compiler
+
+run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loopback until Ctrl-C; ARGS=--demo trades
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
 ##@ Check
+.PHONY: check-all test-releases test-tutorials test-root clients adversaries debian-packages sanitize-build
 .PHONY: test test-slow releases test-day judges conformance conformance-hosts bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
@@ -48,20 +61,42 @@ test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reaso
 test-slow: $(STAMP) ## long repetitions and multi-process runs
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m slow $(ARGS)
 
+check-all: ## every check, for hours; lists what failed or could not run
+	@tests/check-all
+
+test-releases: releases ## the slow compatibility tests and the rolling upgrades; needs PostgreSQL
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility tests/chaos/test_rolling_upgrade.py $(ARGS)
+
+test-tutorials: $(STAMP) ## follow the tutorials on an installed wheel
+	$(BIN)/python -m pytest -m slow tests/e2e/test_tutorials.py $(ARGS)
+
+test-root: $(STAMP) ## the tests that need root, ip and nft
+	$(BIN)/python -m pytest -m "root and (long or not long)" $(ARGS)
+
 releases: $(STAMP) ## build the released versions that the slow tests run, into build/
 	$(BIN)/python -m tests.build_releases
 
 test-day: $(STAMP) ## a short trading day on two shards under chaos; it needs both cores
 	$(BIN)/python -m pytest -m long tests/e2e/test_trading_day.py $(ARGS)
 
-judges: | $(BIN)/python ## install the outside clients and servers into .judges
+debian-packages: ## install the Debian packages that the conformance tests need; as root
+	@names=$$(sed -sE 's/ *#.*//' tests/conformance/needs/*.apt | sort -u); \
+	dpkg --status $$names >/dev/null 2>&1 && exit; \
+	apt-get update -qq; \
+	DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends --no-upgrade $$names
+
+judges: $(UV) ## install the outside clients and servers into .judges
 	tests/conformance/install $(BIN)/python
 
 conformance: $(STAMP) judges ## test with them; LOCKSTEP_TEST_DATA names the public test files
 	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)
 
 conformance-hosts: $(STAMP) judges ## the same for deployment, clocks and the services' databases
-	$(BIN)/python -m pytest -n 2 -m conformance $(HOSTS) tests/exchange/services/{identity,reporting} $(ARGS)
+	$(BIN)/python -m pytest -n 2 -m conformance $(HOSTS) tests/compatibility tests/exchange/services $(ARGS)
+
+clients: $(STAMP) judges ## one conformance test for each outside client and server
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and covers" tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)
+	$(BIN)/python -m pytest -n 2 -m "conformance and covers" $(HOSTS) $(ARGS)
 
 bots: $(STAMP) ## install nautilus_trader and freqtrade into .judges, and test with them; not in CI
 	tests/conformance/install-bots
@@ -93,9 +128,16 @@ fuzz-native: $(STAMP) ## libFuzzer on apply, restore and the codecs (needs clang
 sanitize: $(STAMP) ## the native tests with AddressSanitizer, UBSan and checked containers
 	$(BIN)/python -m tests.sanitize $(ARGS)
 
+sanitize-build: $(ALL_PACKAGES)
+	$(BIN)/python -m tests.sanitize --build-only
+
 sim-register: $(STAMP) ## search the register's Raft for lost commands: SEEDS=400, SEED=17
 	$(BIN)/python -m tests.replication.register_search $(if $(SEED),--seed $(SEED),) \
 	  $(if $(SEEDS),--seeds $(SEEDS),) $(ARGS)
+
+adversaries: $(STAMP) ## search for ways to take money out of the venue: SEEDS=n (2000)
+	$(BIN)/python -m tests.properties.adversary --seeds $(or $(SEEDS),2000)
+	$(BIN)/python -m tests.properties.perpetual_adversary --seeds $(or $(SEEDS),2000)
 
 lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, the manual's links, buf lint, generated stubs equal proto/, warnings of the C++ compiler
 	@failed=; \
@@ -162,15 +204,40 @@ help: ## list the verbs
 	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
 	  /^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' Makefile
 
-# --no-deps: the lock is closed over its dependencies. --no-build-isolation: the build uses the
-# setuptools pinned there, not one fetched on the day.
-$(STAMP): pyproject.toml requirements.lock setup.py $(shell find exchange -name '*.[ch]pp') | $(BIN)/python
-	$(PIP) 'pip>=23.1' "$$(grep ^setuptools== requirements.lock)"
-	@echo "building the native modules while the dependencies are installed"
-	$(PIP) --no-deps --no-build-isolation --editable . & built=$$!; failed=0; \
-	$(PIP) --no-deps -r requirements.lock || failed=$$?; \
-	wait $$built || failed=$$?; \
-	exit $$failed
+# A sub-make, so that the packages are installed while the native modules compile.
+$(RUN_STAMP): PACKAGES := $(RUN_PACKAGES)
+$(STAMP): PACKAGES := $(ALL_PACKAGES)
+$(RUN_STAMP) $(STAMP): requirements.lock $(BUILD_INPUTS) | $(INSTALLER)
+	@$(MAKE) --no-print-directory --silent $(if $(findstring -j,$(MAKEFLAGS)),,--jobs) $(NATIVE) $(PACKAGES)
+	@touch $@
+
+$(INSTALLER): requirements.lock | $(BIN)/python
+	@$(PIP) 'pip>=23.1' "$$(grep ^setuptools== requirements.lock)"
+	@touch $@
+
+$(UV): $(INSTALLER)
+	@$(PIP) "$$(grep ^uv== requirements.lock)"
+	@touch $@
+
+$(RUN_PACKAGES): $(UV)
+	@echo "setup: installing the packages that the exchange runs on"
+	@$(INSTALL) $$(sed '/^# The rest/,$$d; /^#/d' requirements.lock)
+	@echo "setup: installed the packages"
+	@touch $@
+
+# Bytecode is made here so that no test waits for it, but not for the packages' own tests.
+$(ALL_PACKAGES): $(RUN_PACKAGES)
+	@echo "setup: installing the other extras and the development tools"
+	@$(INSTALL) -r requirements.lock
+	@$(BIN)/python -W ignore -m compileall -q -j 0 -x '/site-packages/(.*/tests|mypyc?)/' $(VENV)/lib
+	@touch $@
+
+# --no-build-isolation: the build uses the pinned setuptools. pip shows a build's output only with
+# --verbose, so that goes to a log, and the progress lines of setup.py to the terminal.
+$(NATIVE): $(BUILD_INPUTS) | $(INSTALLER)
+	@echo "setup: compiling the native modules, which takes about two minutes; log: $(BUILD_LOG)"
+	@$(PIP) --verbose --verbose --no-build-isolation --editable . 2>&1 | tee $(BUILD_LOG) \
+	  | sed -un 's/^ *native modules: /setup: /p' || { cat $(BUILD_LOG) >&2; exit 1; }
 	@touch $@
 
 $(BIN)/python:
@@ -190,5 +257,5 @@ $(BIN)/python:
 	  echo "On Debian or Ubuntu: apt install python3-venv. Or name another with PY=..." >&2; \
 	  exit 1; \
 	fi; \
-	echo "make setup: $$("$$found" --version) -> $(VENV)"; \
+	echo "setup: $$("$$found" --version) -> $(VENV)"; \
 	"$$found" -m venv $(VENV)

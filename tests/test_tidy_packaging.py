@@ -23,10 +23,14 @@ from packaging.utils import canonicalize_name
 from setuptools import find_packages
 
 import exchange
+from exchange.services.runtime.definition import choose_services
 from tests.tidy_source import PACKAGES, ROOT
 
 # Wanted for the data in its wheel, never imported; see the head of requirements.lock.
 DATA_ONLY = frozenset({"ob-analytics"})
+RUN = "lockstep-exchange[identity,clearing,compliance,sim]"
+"""What `make run` installs: the lock, down to the line that starts with REST."""
+REST = "\n# The rest"
 PYPROJECT_TEXT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
 PYPROJECT: dict[str, Any] = tomllib.loads(PYPROJECT_TEXT)
 
@@ -86,6 +90,18 @@ def _requires(name: str) -> Iterable[str]:
     return importlib.metadata.requires(name) or []
 
 
+def closure(text: str) -> set[str]:
+    """Return the packages that a requirement installs."""
+    seen, waiting = set(), [Requirement(text)]
+    while waiting:
+        need = waiting.pop()
+        for name, extra in {(canonicalize_name(need.name), x) for x in ("", *need.extras)} - seen:
+            seen.add((name, extra))
+            needs = map(Requirement, _requires(name))
+            waiting += [x for x in needs if not x.marker or x.marker.evaluate({"extra": extra})]
+    return {name for name, _ in seen} - {PYPROJECT["project"]["name"]}
+
+
 def _lock() -> dict[str, str]:
     return read_lock((ROOT / "requirements.lock").read_text(encoding="utf-8"))
 
@@ -140,6 +156,14 @@ def test_the_version_is_one() -> None:
 
 def test_the_lock_is_closed() -> None:
     assert lock_violations(_lock(), _requires) == []
+
+
+def test_make_run_installs_what_the_default_services_need_and_no_more() -> None:
+    first, _ = (ROOT / "requirements.lock").read_text(encoding="utf-8").split(REST)
+
+    assert read_lock(first).keys() == closure(RUN)
+    for extra in {one.extra for one in choose_services([])[0].values()}:
+        assert closure(f"lockstep-exchange[{extra}]") <= read_lock(first).keys(), extra
 
 
 def test_the_environment_is_the_locked_one() -> None:
