@@ -53,7 +53,7 @@ run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loop
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
 ##@ Check
-.PHONY: check-all test-releases test-tutorials test-root clients adversaries debian-packages sanitize-build
+.PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build
 .PHONY: test test-slow releases test-day judges conformance conformance-hosts bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
@@ -64,11 +64,9 @@ test-slow: $(STAMP) ## long repetitions and multi-process runs
 check-all: ## every check, for hours; lists what failed or could not run
 	@tests/check-all
 
-test-releases: releases ## the slow compatibility tests and the rolling upgrades; needs PostgreSQL
-	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility tests/chaos/test_rolling_upgrade.py $(ARGS)
-
-test-tutorials: $(STAMP) ## follow the tutorials on an installed wheel
-	$(BIN)/python -m pytest -m slow tests/e2e/test_tutorials.py $(ARGS)
+test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
+	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py $(ARGS)
 
 test-root: $(STAMP) ## the tests that need root, ip and nft
 	$(BIN)/python -m pytest -m "root and (long or not long)" $(ARGS)
@@ -235,7 +233,7 @@ $(ALL_PACKAGES): $(RUN_PACKAGES)
 # --no-build-isolation: the build uses the pinned setuptools. pip shows a build's output only with
 # --verbose, so that goes to a log, and the progress lines of setup.py to the terminal.
 $(NATIVE): $(BUILD_INPUTS) | $(INSTALLER)
-	@echo "setup: compiling the native modules, which takes about two minutes; log: $(BUILD_LOG)"
+	@echo "setup: compiling the native modules, which takes a few minutes; log: $(BUILD_LOG)"
 	@$(PIP) --verbose --verbose --no-build-isolation --editable . 2>&1 | tee $(BUILD_LOG) \
 	  | sed -un 's/^ *native modules: /setup: /p' || { cat $(BUILD_LOG) >&2; exit 1; }
 	@touch $@

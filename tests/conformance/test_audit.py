@@ -71,6 +71,7 @@ async def test_file_keys_and_postgresql(tmp_path):
         assert (await prove_a_trade(tmp_path, database=url))["ed25519_seed"]
 
 
+@pytest.mark.covers("dilithium-py", "pynacl", "softhsm2")
 async def test_keys_in_a_token(tmp_path):
     with softhsm(tmp_path / "hsm") as token:
         assert not (await prove_a_trade(tmp_path, pkcs11=token.uri("audit")))["ed25519_seed"]

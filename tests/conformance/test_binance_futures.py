@@ -18,6 +18,7 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 
 CLIENTS = {"with_ccxt": "ccxt", "with_sdk": "binance_sdk_derivatives_trading_usds_futures"}
+COVERS_SDK = pytest.mark.covers("binance-sdk-derivatives-trading-usds-futures")
 
 
 async def move_the_market(rig, ready):
@@ -32,7 +33,7 @@ async def move_the_market(rig, ready):
     await set_index(rig.admin, "2710", ETH_PERP)
 
 
-@pytest.mark.parametrize("name", CLIENTS)
+@pytest.mark.parametrize("name", ["with_ccxt", pytest.param("with_sdk", marks=COVERS_SDK)])
 async def test_a_client_opens_a_position_pays_funding_and_is_liquidated(tmp_path, name):
     script = Path(__file__).with_name("binance_futures_clients.py")
     command = judge_python(CLIENTS[name], "pytest"), "-IB", script, name

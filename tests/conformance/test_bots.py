@@ -96,6 +96,7 @@ async def test_ccxt(tmp_path):
 @pytest.mark.parametrize(
     ("name", "module"), [("python-binance", "binance"), ("binance-sdk-spot", "binance_sdk_spot")]
 )
+@pytest.mark.covers("python-binance", "binance-sdk-spot")
 async def test_binance_clients(tmp_path, name, module):
     command = judge_python(module, "pytest"), "-IB", Path(__file__).with_name("binance_clients.py")
     _, left = await run_recipe(tmp_path, *command, name, has_key_pair="sdk" in name)

@@ -43,6 +43,7 @@ json.dump(results, sys.stdout)
 """
 
 
+@pytest.mark.covers("QuantLib")
 def test_accrued_interest_agrees_with_quantlib_on_every_day():
     lives = [
         ("2027-05-15", "2029-05-15"),

@@ -32,6 +32,7 @@ def ptp(folder, name):
 
 
 @pytest.mark.parametrize(("daemon", "lost"), [(chrony, "older than"), (ptp, "no grandmaster")])
+@pytest.mark.covers("chrony", "linuxptp")
 def test_a_clock_has_a_bound_only_while_it_has_a_source(daemon, lost, tmp_path):
     def reading():
         try:

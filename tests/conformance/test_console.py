@@ -95,6 +95,7 @@ async def test_the_page_recovers_from_a_failover_with_the_right_book_and_each_fi
         await check_accessible(page)
 
 
+@pytest.mark.covers("chromium", "axe-core")
 async def test_orders_controls_and_stale_data_at_phone_width(tmp_path):
     async with (
         web_venue(tmp_path, web={"listen": f"127.0.0.1:{free_port()}"}, secure=True) as rig,

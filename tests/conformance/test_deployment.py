@@ -89,6 +89,7 @@ def test_ouch_gets_a_listener_and_a_way_in():
     assert {"port": 7201} in policy["ingress"][0]["ports"]
 
 
+@pytest.mark.covers("kubernetes-helm", "kubernetes-client", "kubernetes-server", "etcd")
 def test_a_real_api_server_accepts_the_chart(tmp_path):
     text, key = render("--set", OUTSIDE + ",envSecret=env,storageClass=fast"), "accounts.key"
     (tmp_path / "good.yaml").write_text(text)
@@ -233,6 +234,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         assert "role primary" in " ".join(json.loads(line)["message"] for line in lines)
 
 
+@pytest.mark.covers("prometheus")
 def test_each_alert_fires_only_when_it_should_and_has_a_runbook(tmp_path):
     path, tests = DEPLOY / "monitoring/alerts.yaml", []
     for rule in yaml.safe_load(path.read_text())["groups"][0]["rules"]:
@@ -252,6 +254,7 @@ def test_each_alert_fires_only_when_it_should_and_has_a_runbook(tmp_path):
     assert subprocess.call([program("promtool"), "test", "rules", tmp_path / "tests.yaml"]) == 0
 
 
+@pytest.mark.covers("docker-compose")
 def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
     monkeypatch.setenv("LOCKSTEP_USER", "1000:1000")
     command = [program("docker-compose"), "-f", DEPLOY / "compose.yaml", "config", "--services"]
@@ -262,6 +265,7 @@ def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["lockstep-node@.service", "lockstep-services.service"])
+@pytest.mark.covers("systemd")
 def test_systemd_accepts_a_unit_and_rates_it_hardened(name, tmp_path):
     unit, analyze = tmp_path / name.replace("@", "@n1"), program("systemd-analyze")
     unit.write_text((DEPLOY / "systemd" / name).read_text().replace("/opt/lockstep", sys.prefix))

@@ -94,6 +94,7 @@ def decoded_by_tshark(packets, path):
     return {int(n): bytes.fromhex(data) for row in rows for n, data in zip(*row, strict=True)}
 
 
+@pytest.mark.covers("meatpy", "itchfeed")
 async def test_meatpy_rebuilds_the_book_after_packet_loss_and_a_failover(tmp_path):
     async with AsyncExitStack() as stack:
         cluster = stack.enter_context(Cluster(tmp_path / "cluster"))
@@ -141,6 +142,7 @@ async def test_meatpy_rebuilds_the_book_after_packet_loss_and_a_failover(tmp_pat
     assert decoded == {number: a.received[number - 1] for number in decoded}
 
 
+@pytest.mark.covers("databento", "seaweedfs")
 async def test_history_on_s3_exports_dbn_that_databento_reads(tmp_path):
     def exported(files, symbol):
         views = "trades", "quotes", "candles"

@@ -129,6 +129,7 @@ def next_day(path):
         created.write_text(timestamp(time.time() - 86_400)[:17])
 
 
+@pytest.mark.covers("libquickfix-dev")
 async def test_every_dialogue_in_each_version(client, tmp_path):
     config = {"fix": {"fill_details": True, "routing_ids": True}}
     async with venue(tmp_path, "fix", "algos", "orders", "marketdata", config=config) as v:
@@ -246,6 +247,7 @@ class Portfolio:
                 await fix.expect(f"11={name}{number}|39=2|{named}|32={qty}|31={price}")
 
 
+@pytest.mark.covers("jspurefix")
 async def test_failover_day_change_gateway_crash_and_move(client, tmp_path):
     async with AsyncExitStack() as stack:
         enter, port = stack.enter_async_context, free_port()

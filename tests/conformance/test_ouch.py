@@ -56,6 +56,7 @@ def decoded_by_tshark(packets, path):
     return [" ".join(line.split()) for line in text.splitlines()]
 
 
+@pytest.mark.covers("nasdaq-protocols", "tshark")
 async def test_outside_clients_read_a_session(tmp_path):
     judge, packets = (
         [judge_python("nasdaq_protocols"), Path(__file__).with_name("ouch_judge.py")],

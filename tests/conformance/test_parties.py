@@ -68,6 +68,7 @@ async def test_standing_settlement_instructions(tmp_path):
         assert b"ACCT123" not in logged.value
 
 
+@pytest.mark.covers("poppler-utils")
 async def test_a_pdf_names_its_parties_in_any_script(tmp_path):
     config = {"clearing": {"statement_note": "Report errors within 30 days."}}
     async with open_desk(tmp_path, "identity", config=config) as desk:

@@ -49,6 +49,7 @@ def token_of(page):
     return page.evaluate("sessionStorage.getItem('token')")
 
 
+@pytest.mark.covers("oathtool")
 async def test_a_reviewer_enrols_signs_in_with_totp_and_approves_an_account(tmp_path):
     async with web_venue(tmp_path, "identity", secure=True) as v, console(v.url) as page:
         await v.admin.create_user("cora", "compliance")
@@ -97,6 +98,7 @@ async def test_a_reviewer_enrols_signs_in_with_totp_and_approves_an_account(tmp_
         await expect(page.locator(".sign-in")).to_contain_text("cora is disabled")
 
 
+@pytest.mark.covers("oidc-provider-mock", "authlib")
 async def test_an_admin_signs_in_with_oidc_and_approves_a_request(tmp_path, provider_port):
     address = f"127.0.0.1:{free_port()}"
     (tmp_path / "secret").write_text("client secret")

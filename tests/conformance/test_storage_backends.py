@@ -79,6 +79,7 @@ async def test_a_node_runs_rotates_and_restores_with_its_key_in_a_token(tmp_path
         assert "PinIncorrect" in offline("journal", "verify", "--data", data, code=1)
 
 
+@pytest.mark.covers("postgresql")
 async def test_a_service_database_on_postgresql_is_in_the_backup(tmp_path):
     data, backup, new = (tmp_path / name for name in ("data", "backup", "new"))
     async with running(settings(data)):

@@ -36,7 +36,9 @@ async def run(*command, cwd):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("name", ["binance", "binanceus"])
+@pytest.mark.parametrize(
+    "name", [pytest.param("binance", marks=pytest.mark.covers("ccxt")), "binanceus"]
+)
 async def test_ccxt_trades_with_only_its_urls_changed(tmp_path, name):
     python = judge_python("ccxt", "pytest")
     async with web_venue(tmp_path, secure=True) as rig:
@@ -60,6 +62,7 @@ async def test_ccxt_trades_with_only_its_urls_changed(tmp_path, name):
         await run_isolated(rig.url, python, "-IB", script, name, rig.url, *tokens, folder=tmp_path)
 
 
+@pytest.mark.covers("schemathesis")
 async def test_schemathesis_finds_the_api_as_documented(tmp_path, monkeypatch):
     schemathesis = program("schemathesis")
     monkeypatch.setattr("exchange.client.calls.service.REGISTRATION_S", 0)

@@ -1,6 +1,8 @@
 """`python -m tests.sanitize` (`make sanitize`): the native tests on extensions watching themselves.
 
     python -m tests.sanitize                  all native tests, golden sessions, some fuzz
+    python -m tests.sanitize --short          one or two test files per extension, with a fixed seed
+    python -m tests.sanitize --build-only
     python -m tests.sanitize PYTEST-ARGUMENT  something else, `-k capture` for one
 
 The sources are copied to `build/sanitize`, the extensions built there with AddressSanitizer, UBSan
@@ -36,11 +38,23 @@ TESTS = (
     "tests/exchange/sim/test_market.py",
     "tests/golden/test_golden_session.py",
 )
+SHORT = (
+    "--randomly-seed=1",
+    "tests/exchange/engine/native/test_same_bytes.py",
+    "tests/golden/test_golden_session.py",
+    "tests/exchange/gateway/native",
+    "tests/exchange/gateway/ouch/test_ouch_fuzz.py",
+    "tests/exchange/model/test_event_scan.py",
+    "tests/exchange/feeds/test_source_filter.py",
+    "tests/exchange/services/fix/test_native_codec.py",
+    "tests/exchange/services/test_native_folds.py",
+    "tests/exchange/sim/test_market.py",
+)
 LEFT_OUT = ("tests/exchange/engine/native/test_layouts.py",)
 """About sources, not about what they do."""
 
 LIBRARIES = ("libasan.so", "libubsan.so", "libstdc++.so")
-COMMANDS = "50000"
+COMMANDS, SHORT_COMMANDS = "50000", "12000"
 
 
 def main(arguments: list[str]) -> int:
@@ -53,14 +67,14 @@ def main(arguments: list[str]) -> int:
     copy_tree()
     build()
     print(f"built in {TREE}: {time.monotonic() - began:.0f} s", flush=True)
+    if arguments == ["--build-only"]:
+        return 0
     began = time.monotonic()
-    chosen = arguments or [
-        "-n2",
-        "-m",
-        "slow or not slow",
-        *TESTS,
-        *(f"--deselect={name}" for name in LEFT_OUT),
-    ]
+    usual = ["-n2", "--dist=worksteal", "-m", "slow or not slow"]
+    chosen = arguments or [*usual, *TESTS, *(f"--deselect={name}" for name in LEFT_OUT)]
+    if arguments == ["--short"]:
+        chosen = [*usual, *SHORT]
+        os.environ.setdefault("LOCKSTEP_FUZZ_COMMANDS", SHORT_COMMANDS)
     status = run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *chosen], compiler
     )
