@@ -19,6 +19,8 @@ from exchange.venue.state import for_each
 MUST_WAIT = {"busts", "cash", "roles"}
 """Without a second person for these, one can take money or appoint an approver."""
 SHOULD_WAIT = {"clearing", "terms"}
+BOUNDS = ("account_type", "credit_limit", "max_position", "max_position_raw")
+"""Limits on what an account can hold in all. A limit per order is none."""
 
 
 async def edition(client: AsyncClient) -> AsyncIterator[Finding]:
@@ -83,7 +85,7 @@ async def second_approver(client: AsyncClient) -> AsyncIterator[Finding]:
 async def limits(client: AsyncClient) -> AsyncIterator[Finding]:
     """Accounts and members are bounded."""
     risk = await client.risk_settings()
-    limited = {(one.member, one.account) for one in risk.account_limits if dump(one)}
+    limited = {(one.member, one.account) for one in risk.account_limits if dump(one, only=BOUNDS)}
     members = {x.name for x in await client.list_members() if x.standing == api.STANDING_ACTIVE}
     unlimited = [
         f"{one.member}/{one.name}"
@@ -95,7 +97,7 @@ async def limits(client: AsyncClient) -> AsyncIterator[Finding]:
     if unlimited:
         yield Finding(
             "account-limits",
-            f"without limits, {some_of(unlimited)} can trade any amount",
+            f"without a type or overall limit, {some_of(unlimited)} can trade any amount",
             "exctl limits set MEMBER ACCOUNT --type cash",
             serious=True,
         )

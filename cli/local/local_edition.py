@@ -7,8 +7,10 @@ import re
 SETUP_S = 60.0
 
 
-async def settle_edition(endpoints: str, wanted: str | None, token: str | None = None) -> str:
-    """Set `wanted` if the venue names no edition. Returns the line to show.
+async def settle_edition(
+    endpoints: str, wanted: str | None, token: str | None = None, *, is_starting: bool = True
+) -> str:
+    """Set `wanted` if a starting venue names no edition. Returns the line to show.
 
     A named edition stays, so that an old start script cannot undo an operator's change.
     """
@@ -18,14 +20,14 @@ async def settle_edition(endpoints: str, wanted: str | None, token: str | None =
     async with AsyncClient(endpoints, operator="local", token=token, timeout=SETUP_S) as client:
         try:
             present = await client.get_edition()
-            if wanted and not present.is_named:
+            if wanted and is_starting and not present.is_named:
                 await client.set_edition(wanted)
                 return edition_notice(wanted, is_named=True)
         except ClientError as error:
             return not_settled(wanted, error.message)
     if wanted in {None, present.edition}:
         return edition_notice(present.edition, is_named=present.is_named)
-    return not_settled(wanted, f"this venue has edition {present.edition}")
+    return not_settled(wanted, f"this venue runs with edition {present.edition}")
 
 
 def not_settled(wanted: str | None, why: str) -> str:

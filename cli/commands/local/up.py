@@ -160,7 +160,8 @@ def _report_running(data: Path, already: Running, edition: str | None, *, auth: 
     click.echo(without_edition(services_notice(data)), nl=False)
     code = _start_stopped(data) if already.endpoint else exit_codes.OK
     if edition and already.endpoint:
-        click.echo(asyncio.run(settle_edition(already.endpoint, edition, local_token(data))))
+        notice = settle_edition(already.endpoint, edition, local_token(data), is_starting=False)
+        click.echo(asyncio.run(notice))
     return code
 
 

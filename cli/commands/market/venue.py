@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.market.edition_change import confirm_edition, show_edition
 from cli.framework.confirm import confirm
 from cli.framework.output import CSV, TABLE, warn
 from cli.framework.tables import column_options
@@ -21,7 +21,7 @@ from exchange.files.text import replace_text
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
-    from exchange.venue.changes import Change, Changes
+    from exchange.venue.changes import Change
     from exchange.venue.document import Source
 
 FILE = click.Path(dir_okay=False, allow_dash=True, path_type=Path)
@@ -184,7 +184,7 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
             for c in items
             if c.name not in new and (c.stage is Stage.RETIRE or c.after.get("is_open") is False)
         ]
-        _confirm_edition(changes, yes=yes)
+        await confirm_edition(app, changes, is_file=source.is_venue_file, yes=yes)
         if ending:
             impact = (
                 f"retires, or closes the dark book of, {', '.join(ending)}; orders are canceled"
@@ -198,27 +198,6 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
             warn(f"{done} of {len(items)} changes applied{rest}")
 
     app.run(work)
-
-
-def _confirm_edition(changes: Changes, *, yes: bool) -> None:
-    """A script needs no --yes for a venue's first edition, which every template names."""
-    has_members = any(one.member_id for one in changes.state.members.values())
-    for one in changes.items:
-        if one.kind == "edition" and one.before and len(one.after) > 1:
-            is_first = one.before["edition"] == "none"
-            if not is_first or (has_members and sys.stdin.isatty()):
-                name = one.after["edition"]
-                confirm(f"edition {name} changes how members' programs are served", name, yes=yes)
-
-
-def _show_edition(app: App, before: dict[str, Any], after: dict[str, Any]) -> None:
-    from exchange.model.editions import DEFAULTS
-
-    app.output.note(f"~ edition {before['edition']} -> {after['edition']}")
-    for key in filter(DEFAULTS.get, after):
-        row, values = DEFAULTS[key], f"{json.dumps(before[key])} -> {json.dumps(after[key])}"
-        ends = "" if after[key] == row.values[-1] else "no longer so: "
-        app.output.note(f"    {key} {values} ({ends}{row.effect})")
 
 
 def _show(app: App, changes: list[Change]) -> None:
@@ -237,7 +216,7 @@ def _show(app: App, changes: list[Change]) -> None:
         return
     for one in changes:
         if one.kind == "edition" and one.before:
-            _show_edition(app, one.before, one.after)
+            show_edition(app, one.before, one.after)
             continue
         old = {key: f"{cell_text(value)} -> " for key, value in (one.before or {}).items()}
         values = ", ".join(f"{k} {old.get(k, '')}{cell_text(v)}" for k, v in one.after.items())

@@ -203,3 +203,12 @@ async def test_every_shard_follows(tmp_path):
     async with sharded(tmp_path) as v:
         await v.admin.set_edition("0.4")
         assert await edition_of(v.admin.pinned("s2")) == ("0.4", True)
+
+
+@pytest.mark.parametrize("module", ["node.market.host", "services.runtime.runner"])
+async def test_a_change_is_refused_while_an_older_release_runs(tmp_path, monkeypatch, module):
+    monkeypatch.setattr(f"exchange.{module}.__version__", "0.3.0")
+    async with venue(tmp_path, "marketdata") as v:
+        refused = await exctl(v, "edition", "set", "0.4", "--yes", code=1)
+        assert "(0.3.0) would not follow edition 0.4" in refused
+        assert await edition_of(v.admin) == ("0.3", False)

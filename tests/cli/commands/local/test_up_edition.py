@@ -13,9 +13,11 @@ def test_the_flag_sets_a_first_edition_and_changes_no_named_one(tmp_path):
     assert "choose 0.2, 0.3, 0.4" in refused.stderr
     try:
         assert exchange(*up).stdout.count("no edition is set") == 1
+        assert "WAS NOT APPLIED" in exchange(*up, "--edition", "0.4").stdout
         exchange("down", *data)
         assert "edition 0.4" in exchange(*up, "--edition", "0.4").stdout.splitlines()
+        exchange("down", *data)
         kept = exchange(*up, "--edition", "0.3").stdout
-        assert "0.3 WAS NOT APPLIED: this venue has edition 0.4" in kept
+        assert "0.3 WAS NOT APPLIED: this venue runs with edition 0.4" in kept
     finally:
         assert exchange("down", *data).returncode == 0

@@ -21,14 +21,16 @@ async def serious(v, *options):
 
 async def test_each_fix_removes_its_finding(tmp_path):
     async with venue(tmp_path) as v:
+        await exctl(v, "limits", "set", "bob", "bob", "--retail")
         found, stay = await serious(v), {"authentication", "tls"}
         assert found.keys() - stay == {
             *("edition", "price-protection", "second-approver", "account-limits")
         }
         assert found["price-protection"].endswith("ABC, BTC-USD, XYZ")
+        assert "bob/bob" in found["account-limits"]
         assert "fix: exctl edition set 0.4" in await exctl(v, "doctor", code=5)
         for line in (
-            "edition set 0.4",
+            "edition set 0.4 --yes",
             "band set ABC --dynamic-bp 500",
             "instrument update XYZ --static-band-bp 1000",
             "matching set BTC-USD --limit-band-bp 500",
