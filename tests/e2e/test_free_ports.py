@@ -9,7 +9,9 @@ from contextlib import contextmanager
 import psutil
 import pytest
 
+from cli.local.cluster_files import read_nodes
 from cli.local.ports import free_port
+from exchange.client import Client
 from tests.backtest_rig import BOOK, lobster
 from tests.cli.conftest import Up, exchange, own_settings, run  # noqa: F401 - a fixture
 from tests.waiting import until
@@ -66,8 +68,12 @@ def test_no_form_takes_a_usual_port(tmp_path, form):
 def test_a_configured_port_wins_and_restarts_keep_the_others(tmp_path):
     fix = free_port()
     (tmp_path / "services.toml").write_text(f'[fix]\nlisten = "127.0.0.1:{fix}"\n')
-    with venue(tmp_path, "--port=0"):
+    with venue(tmp_path, "--port=0") as printed:
         ports, before = published(tmp_path), listening(tmp_path)
+        with Client(Up(tmp_path).endpoint, operator="local", timeout=60) as client:
+            primary = client.status().header.node
+        (api,) = (node.api for node in read_nodes(tmp_path) if node.name == primary)
+        assert f"ouch     127.0.0.1:{int(api.rpartition(':')[2]) + 200}" in printed
         assert ports["fix"] == fix
         (web,) = (
             process

@@ -120,12 +120,14 @@ class ClusterLink:
         shard_directory: shared by its clients, so that a new one can route while home is down.
         covering: the services that use this cluster, but report their health to the home shard.
         latest: the last answer of the primary, or of another node while there is none.
+        ouch_endpoint: of the last primary that answered; no other node accepts logins.
     """
 
     def __init__(self, settings: Settings, instance: str) -> None:
         self.instance = instance
         self.shard_directory = ShardDirectory()
         self.latest = pb.HeartbeatResponse()
+        self.ouch_endpoint = ""
         self.on_tokens: Callable[[pb.HeartbeatResponse], None] = lambda _: None
         self.statuses: Callable[[], list[pb.ServiceStatus]] = list
         self.covering: list[str] = []
@@ -288,6 +290,8 @@ class ClusterLink:
             covering=self.covering,
         )
         answer = await node.heartbeat(request)
+        if answer is not None and answer.role == PRIMARY:
+            self.ouch_endpoint = answer.ouch_endpoint
         has_primary = any(each.role == PRIMARY for each in self.nodes)
         self._leaderless_at = None if has_primary else self._leaderless_at or time.monotonic()
         if answer is not None and known is self.latest and node is self.ranked(PRIMARY)[0]:

@@ -99,7 +99,7 @@ class ServiceHost:
     @property
     def endpoints(self) -> dict[str, str]:
         """Endpoints by protocol; a service's gRPC port is under `NAME-grpc`."""
-        ouch = self.shared.link.latest.ouch_endpoint  # of the primary
+        ouch = self.shared.link.ouch_endpoint
         return {
             f"{name}-grpc" if protocol == "grpc" else protocol: endpoint
             for name, runner in self.runners.items()
