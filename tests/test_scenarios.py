@@ -13,8 +13,10 @@ from pathlib import Path
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES
-from exchange.scenario import parse, run
+from exchange.engine.port import REFERENCE
+from exchange.scenario import parse, run, venue
 from exchange.scenario.statement import Scenario, Statement
+from tests.effort import often
 
 FOLDER = Path(__file__).parent / "scenarios"
 FILES = sorted(FOLDER.glob("*.txt"))
@@ -27,7 +29,10 @@ def _parsed(path: Path) -> Scenario:
 
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_scenario_holds(path: Path, engine: str) -> None:
+def test_scenario_holds(path: Path, engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    if engine == REFERENCE:  # the slow test below restarts it after every entry
+        monkeypatch.setattr(venue, "RESTARTS_MAX", often(2, thorough=venue.RESTARTS_MAX))
+
     outcome = run(_parsed(path), (engine,))
 
     assert outcome.differences == []

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import signal
 import sys
+import tomllib
 from pathlib import Path
 
 from cli.local.local_exchange import write_endpoint
-from exchange.config.node_config import load_config
 from storage.lock import DirectoryLock
 
 
@@ -19,7 +19,7 @@ def main(path: Path) -> int:
     if wish.exists():
         sys.stderr.write("this node refuses to start\n")
         return int(wish.read_text())
-    data = Path(load_config(path).data_dir)
+    data = path.parent / tomllib.loads(path.read_text())["data_dir"]
     data.mkdir(exist_ok=True)
     lock = DirectoryLock.acquire(data)
     write_endpoint(data, "127.0.0.1:1")

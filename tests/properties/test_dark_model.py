@@ -20,6 +20,7 @@ from exchange.model.dark import is_dark
 from exchange.model.enums import Phase, Side
 from exchange.model.terms import NO_TERMS
 from tests.dark_desk import BLOCK, SECOND_NS, set_rules
+from tests.effort import often
 from tests.properties.dark_pool import Block, DarkPool, Effect
 from tests.properties.dark_trader import DARK_MEMBERS, LOT, DarkTrader
 from tests.recorder import Recorder, buy, sell
@@ -253,7 +254,7 @@ def test_quantities_and_money_are_conserved_and_restoring_changes_nothing(seed: 
     set_rules(venue, **MODES["both"])
     restored: list[Engine] = []
     held: Counter[int] = Counter()
-    for number in range(500):
+    for number in range(often(250, thorough=500)):
         venue.ts_ns += chance.choice([0, 1, SECOND_NS // 3])
         views = venue.engine.orders(0, 0, 0, 9_999, live=True)
         trader.live = [(view.order.member_id, view.order.order_id) for view in views]

@@ -7,6 +7,7 @@ import pytest
 from exchange.engine.build import build_engine
 from exchange.feeds.order_queues import Action, OrderQueues, saved_queues, unpack_changes
 from exchange.model.event_scan import NATIVE_SCAN
+from tests.effort import often
 from tests.exchange.feeds.random_market import random_batches
 
 pytestmark = pytest.mark.skipif(not NATIVE_SCAN, reason="needs the native scanner")
@@ -41,7 +42,7 @@ def compare(seed, entries):
     assert [shown(loaded, n) for n in listings] == [shown(queues, n) for n in listings]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(often(2, thorough=5)))
 def test_queues_equal_the_engines_after_every_entry(seed):
     compare(seed, 400)
 

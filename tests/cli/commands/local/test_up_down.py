@@ -13,7 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from cli.commands.local.down import down_command
 from cli.local.local_exchange import is_alive, running
 from cli.local.up_single import try_this
 from exchange.client import AsyncClient
@@ -28,7 +30,7 @@ def data(tmp_path: Path) -> Iterator[Path]:
     data = tmp_path / "data"
     yield data
     if data.is_dir():
-        exchange("down", "--data", str(data))
+        CliRunner().invoke(down_command, ["--data", str(data)], catch_exceptions=False)
 
 
 def up(data: Path, *arguments: str) -> Up:

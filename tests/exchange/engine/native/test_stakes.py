@@ -53,7 +53,7 @@ def test_portfolios_are_the_same_after_every_command(run: int, seed: int) -> Non
 
 def test_accounts_that_only_their_orders_have_valued_are_the_same(seed: int) -> None:
     """On the tape of the benchmark, in which every setting is taken and no order refused."""
-    tape = RiskWorkload(seed, 12, 10).tape(2_000)
+    tape = RiskWorkload(seed, 12, 10).tape(often(500, thorough=2_000))
     native, reference = build_engine(NATIVE), build_engine(REFERENCE)
     for entry in [*tape.setup, *tape.entries]:
         batch = EventBatch(native.apply(entry))
