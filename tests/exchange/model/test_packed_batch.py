@@ -15,13 +15,12 @@ from exchange.model.event import Event, LevelChanged
 from exchange.model.event_scan import NATIVE_SCAN
 from exchange.model.layout import CodecError
 from exchange.model.packed_batch import pack, unpack, unpack_plain
-from tests.effort import often
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
 from tests.strategies import wild_events
 
 needs_native = pytest.mark.skipif(not NATIVE_SCAN, reason="nothing packs: no C++20 compiler")
-ENTRIES = often(60, thorough=200)
+ENTRIES = 200
 
 
 def _batch(*events: Event, first_seq: int = 1) -> bytes:

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.skipif(
     NATIVE not in BUILT_ENGINES, reason="the native engine is not built: no C++20 compiler"
 )
 RUNS = often(20, thorough=40)
-DAMAGED = often(40, thorough=150)
+DAMAGED = 150
 COMMANDS = int(os.environ.get("LOCKSTEP_FUZZ_COMMANDS") or often(100_000, thorough=1_000_000))
 
 
