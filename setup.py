@@ -58,6 +58,8 @@ SANITIZED = [
     "-fno-wrapv",  # CPython's own flags have the opposite: a signed overflow would go unseen
     "-D_GLIBCXX_ASSERTIONS",
     "-O0",  # builds several times faster; the tests spend their time in Python
+    "-Dalways_inline=unused",  # faster again: each check is compiled once, not in every caller
+    "--param=asan-instrumentation-with-call-threshold=0",  # and as a call
     "-g1",
 ]
 """Added for `make sanitize`, which sets LOCKSTEP_SANITIZE."""

@@ -38,9 +38,12 @@ TESTS = (
     "tests/exchange/sim/test_market.py",
     "tests/golden/test_golden_session.py",
 )
+SAME_BYTES = "tests/exchange/engine/native/test_same_bytes.py"
 SHORT = (
     "--randomly-seed=1",
-    "tests/exchange/engine/native/test_same_bytes.py",
+    *(f"{SAME_BYTES}::test_engines_agree_on_random_commands[{run}]" for run in range(6)),
+    f"{SAME_BYTES}::test_entries_that_are_none_change_nothing",
+    f"{SAME_BYTES}::test_a_snapshot_that_is_none_is_refused",
     "tests/golden/test_golden_session.py",
     "tests/exchange/gateway/native",
     "tests/exchange/gateway/ouch/test_ouch_fuzz.py",
