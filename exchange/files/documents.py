@@ -87,7 +87,8 @@ def _normalised(value: Any, kind: inspect.Type, place: str) -> Any:
             return [_normalised(item, inner, place) for item in value]
         case inspect.LiteralType(values=words), str():
             try:
-                return choose(value, [*map(str, words)])
+                spelled = {str(word): word for word in words}
+                return spelled[choose(value, spelled)]
             except ValueError as error:
                 raise OperatorFault(f"{place.rstrip('.')}: {error}") from None
         case inspect.StrType(), date() | time():

@@ -81,7 +81,7 @@ async def plan(
         state.overrides |= await configured_overrides(client)
     changes = Changes(client, state)
     if source.is_venue_file and venue.instruments and state.rules_version >= RULES_9:
-        changes.listing_values = ListingValues(reader or client)
+        changes.listing_values = ListingValues(reader or client, venue.as_exported)
         await changes.listing_values.read()
     await asyncio.to_thread(_plan_entries, changes, source, shard)  # seconds for a large file
     refuse(source.path, source.first_errors())
@@ -132,7 +132,7 @@ async def send(changes: Changes) -> None:
         if held:
             raise held[0]
     if changes.listing_values:
-        await changes.listing_values.store()
+        await for_each(changes.listing_values.stores(), lambda store: store())
 
 
 async def _list(changes: Changes, batch: list[Change]) -> None:

@@ -90,6 +90,7 @@ class Venue(msgspec.Struct, omit_defaults=True):
     runaway_limits: list[Values] = []
     clearing: Values = {}
     edition: Any = None
+    as_exported: dict[str, str] = {}
 
 
 @dataclass

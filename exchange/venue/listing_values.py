@@ -1,13 +1,14 @@
 """The keys of an instrument that the venue itself changes: by a close, corporate action or expiry.
 
-A venue file must not set them back. A record per symbol keeps the values that a file last had, and
-a key is sent only if the file has changed it since.
+A venue file must not set them back. A record per symbol keeps the values that files have had, an
+export carries those that it was written with, and a key is sent only if it has none of them.
 """
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Container, Iterator, Mapping
 from contextlib import suppress
-from decimal import Decimal, DecimalException
+from functools import partial
 
 import msgspec
 
@@ -15,82 +16,106 @@ from exchange.client import AsyncClient
 from exchange.client import messages as pb
 from exchange.feeds.records import decode_record
 from exchange.model import former_terms
+from exchange.model.decimals import parse_decimal
 from exchange.model.instrument import Instrument
 from exchange.venue.fields import FieldError, Scale, Values, dump
-from exchange.venue.state import for_each
 
 NAMESPACE = "venue.listing"
-PRICE = "reference_price"
+PRICE, VOLUME = "reference_price", "average_daily_volume"
 ADJUSTED = ("contract_multiplier", "option.strike_price", "option.underlying")
-KEYS = (PRICE, *ADJUSTED, "average_daily_volume", "status")
+KEYS = (PRICE, *ADJUSTED, VOLUME, "status")
+RECENT_KEPT = 16
+Applied = dict[str, list[str]]
 
 
 class ListingValues:
-    """`await read()`, pass each entry through `edited`, and `await store()` once all is applied.
+    """`await read()`, pass each entry through `edited`, and run `stores` once all is applied.
 
     Attributes:
         in_doubt: the symbols that keep a value although the file may have been meant to change it.
     """
 
-    def __init__(self, client: AsyncClient) -> None:
+    def __init__(self, client: AsyncClient, exported: Mapping[str, str]) -> None:
         self.in_doubt: list[str] = []
-        self._client = client
-        self._applied: dict[str, dict[str, str]] = {}
-        self._new: dict[str, dict[str, str]] = {}
+        self._client, self._exported = client, exported
+        self._applied: dict[str, Applied] = {}
+        self._new: dict[str, Applied] = {}
         self._former_symbols: set[str] = set()
 
     async def read(self) -> None:
         """Load the records. Raises UnreadableRecord."""
         for row in await self._client.list_records(NAMESPACE):
-            self._applied[row.key] = decode_record(NAMESPACE, row.key, row.value, dict[str, str])
+            self._applied[row.key] = decode_record(NAMESPACE, row.key, row.value, Applied)
         for shard in (await self._client.shard_clients()).values():
             for row in await shard.list_records(former_terms.NAMESPACE):
                 former = decode_record(row.namespace, row.key, row.value, Instrument)
                 self._former_symbols.add(former.symbol)
 
     def edited(self, symbol: str, listed: pb.Instrument | None, entry: Values) -> Values:
-        """The entry without the listing values that were applied before. Raises FieldError."""
-        given, applied = _listing_values(entry), self._applied.get(symbol)
-        if (merged := (applied or {}) | given) != applied:
-            self._new[symbol] = merged
-        elif listed is None and symbol in self._former_symbols:
-            fix = (
-                "write its new symbol, without opening positions in it. "
-                f"`exctl instrument add` lists another {symbol}"
-            )
-            raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
+        """The entry without the listing values that nobody has edited. Raises FieldError."""
+        given, known = _listing_values(entry), self._applied.get(symbol)
+        exported = self._exported.get(symbol, "").split(", ")
+        applied = {key for key, value in given.items() if value in (known or {}).get(key, ())}
+        kept = applied | {key for key, value in given.items() if f"{key} {value}" in exported}
+        is_new = known is None and symbol not in self._exported
         if listed is None:
+            if symbol in self._former_symbols and not is_new and kept == given.keys():
+                fix = (
+                    "write its new symbol, without opening positions in it. "
+                    f"`exctl instrument add` lists another {symbol}"
+                )
+                raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
+            self._remember(symbol, given, sent=given)
             return entry
-        if applied is None:
-            return _without(entry, self._moved(listed, given))
-        return _without(entry, {key for key in given if given[key] == applied.get(key)})
-
-    async def store(self) -> None:
-        """Record the file's values."""
-        put, new = self._client.put_record, self._new
-        await for_each(new, lambda symbol: put(NAMESPACE, symbol, msgspec.json.encode(new[symbol])))
-
-    def _moved(self, listed: pb.Instrument, given: dict[str, str]) -> set[str]:
-        """Without a record, a difference counts as the venue's if the venue can have made it."""
-        movable = {PRICE} if listed.last_px else set()
-        if listed.symbol in self._former_symbols:
-            movable |= {PRICE, *ADJUSTED}
         present = _listing_values(dump(listed, Scale.of(listed)))
-        if moved := {key for key in movable & given.keys() if given[key] != present.get(key, "0")}:
-            self.in_doubt.append(f"{listed.symbol} ({', '.join(sorted(moved))})")
-        return moved
+        differing = {key for key in given if given[key] != present.get(key, "0")}
+        if is_new:
+            kept = self._movable(listed) & given.keys()
+        if doubted := (kept & differing) - applied - {VOLUME}:
+            self.in_doubt.append(f"{symbol} ({', '.join(sorted(doubted))})")
+        self._remember(symbol, given, sent=differing - kept)
+        return _without(entry, kept)
+
+    def stores(self) -> Iterator[Callable[[], Awaitable[object]]]:
+        """The calls that record the file's values."""
+        for symbol, values in self._new.items():
+            yield partial(self._client.put_record, NAMESPACE, symbol, msgspec.json.encode(values))
+
+    def _remember(self, symbol: str, given: dict[str, str], sent: Container[str]) -> None:
+        """A value that is sent replaces the earlier ones. Another joins them: files may be many."""
+        values = dict(self._applied.get(symbol, {}))
+        for key, value in given.items():
+            earlier = [] if key in sent else values.get(key, [])
+            if value not in earlier:
+                values[key] = [*earlier[:1], *earlier[1:][-RECENT_KEPT:], value]
+        if values != self._applied.get(symbol):
+            self._new[symbol] = values
+
+    def _movable(self, listed: pb.Instrument) -> set[str]:
+        """Without a record, a difference counts as the venue's if the venue can have made it."""
+        if listed.symbol in self._former_symbols:
+            return {PRICE, *ADJUSTED}
+        return {PRICE} if listed.last_px else set()
+
+
+def as_exported(entry: Values) -> str:
+    """The listing values of an exported entry, from which `edited` tells what was changed since."""
+    values = _listing_values(entry)
+    # A retirement is also meant for another venue that the export is applied to.
+    return ", ".join(f"{key} {value}" for key, value in values.items() if value != "retired")
 
 
 def _listing_values(entry: Values) -> dict[str, str]:
     option = entry.get("option")
     nested = {f"option.{k}": v for k, v in option.items()} if isinstance(option, dict) else {}
-    return {key: _canonical(value) for key, value in (entry | nested).items() if key in KEYS}
+    keys = KEYS if nested else {*KEYS} - {*ADJUSTED}  # only options are adjusted
+    return {key: _canonical(value) for key, value in (entry | nested).items() if key in keys}
 
 
 def _canonical(value: object) -> str:
     """The same text for 3000, "3000.0" and 3e3."""
-    with suppress(DecimalException):
-        return str(Decimal(str(value)).normalize())
+    with suppress(ValueError):
+        return f"{parse_decimal(str(value)).normalize():f}"
     return str(value).strip().lower()
 
 

@@ -25,6 +25,7 @@ from exchange.schedule.moments import show_moment
 from exchange.schedule.templates import Plan
 from exchange.venue.document import Schedule, Venue
 from exchange.venue.fields import Scale, Values, differences, dump, plain
+from exchange.venue.listing_values import as_exported
 
 T = TypeVar("T")
 
@@ -163,6 +164,7 @@ async def export(client: AsyncClient) -> Values:
     state = await read_state(client)
     await read_details(client, state)
     venue = await asyncio.to_thread(venue_of, client, state)
+    venue.as_exported = {entry["symbol"]: as_exported(entry) for entry in venue.instruments}
     return {"format": venue.format, **msgspec.to_builtins(venue)}
 
 

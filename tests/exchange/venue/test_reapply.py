@@ -109,3 +109,23 @@ async def test_an_edition_is_shown_confirmed_and_exported_with_its_overrides(v):
     ):
         await apply(v, f'edition = "0.9"\n{STOCK}')
     assert (await v.admin.get_edition()).edition == "0.4"
+
+
+async def test_exports_and_other_files_set_no_price_back(v):
+    await apply(v, STOCK)
+    await v.admin.open_session("NEW")
+    await close_at(v, "NEW", "3140")
+    before_split = await exctl(v, "export")
+    await v.admin.split_instrument("NEW", 2, 1, "split")
+    for text in (
+        await exctl(v, "export"),
+        STOCK,
+        before_split,
+        STOCK.replace("3000", "1570"),
+        STOCK,
+    ):
+        assert await apply(v, text) == []
+    edited = before_split.replace("reference_price = 3140", "reference_price = 1500")
+    assert await apply(v, edited.replace("format = 1", 'format = "1"')) == [
+        {"reference_price": 1500}
+    ]
