@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Mapping
 
 from cli.doctor import market_checks, process_checks
 from cli.doctor.process_checks import Processes
+from exchange.api.v1.runtime_service_pb2 import ListServicesRequest
 from exchange.client import AsyncClient, AuthenticationError, ClientError, PermissionDeniedError
 from exchange.client.cluster_view import ClusterView
 from exchange.model.findings import Finding
@@ -15,6 +16,7 @@ PROCESS_CHECKS = (
     process_checks.authentication,
     process_checks.tls,
     process_checks.health,
+    process_checks.coverage,
     process_checks.versions,
     process_checks.safeguards,
     process_checks.storage,
@@ -34,10 +36,12 @@ async def examine(client: AsyncClient, shards: Mapping[str, ClusterView]) -> lis
     """All findings, the serious ones first. A check that cannot run is a serious finding."""
     found: list[Finding] = []
     unchecked: dict[str, ClientError] = {}
-    processes = Processes(shards, [])
+    processes = Processes(shards, [], set())
     try:
         for shard in (await client.shard_clients()).values():
-            processes.services.extend(await shard.services(absent=True))
+            listed = await shard.call(ListServicesRequest())
+            processes.services.extend([*listed.services, *listed.absent])
+            processes.consumers.update(listed.consumers)
     except ClientError as error:
         unchecked["services"] = error
     results = await asyncio.gather(*(_run(check(client)) for check in MARKET_CHECKS))

@@ -117,7 +117,8 @@ async def day_ends(client: AsyncClient) -> AsyncIterator[Finding]:
                 yield Finding(
                     "day-ends",
                     "no day end is scheduled, so the trading day lasts until an operator ends it",
-                    "exctl schedule generate, then exctl schedule set",
+                    "exctl schedule generate --from DAY --to DAY --out FILE with a --calendar or "
+                    "--template, then: exctl schedule set FILE --skip-past",
                 )
 
 

@@ -11,13 +11,20 @@ from exchange.client.cluster_view import ClusterView, rules_of
 from exchange.client.messages import NodeStatus
 from exchange.model.editions import DEFAULTS
 from exchange.model.findings import Finding, some_of
+from exchange.services.runtime.definition import load_service, service_names
+
+ALARMS = "do what the alarm says; the log of that process has more"
 
 
 class Processes(NamedTuple):
-    """The status of each shard, under "" if there are none, and the services of all."""
+    """The status of each shard, under "" if there are none, and the services of all.
+
+    `consumers` are those that the log is kept for, so they have run at some time.
+    """
 
     shards: Mapping[str, ClusterView]
     services: list[ServiceStatus]
+    consumers: set[str]
 
     @property
     def nodes(self) -> dict[str, NodeStatus]:
@@ -67,7 +74,7 @@ def health(venue: Processes) -> Iterator[Finding]:
         for node in view.nodes:
             for alarm in () if node.endpoint in view.errors else node.alarms:
                 problem = f"node {_named(shard, node)}: {alarm}"
-                yield Finding("health", problem, "remove the alarm's cause")
+                yield Finding("health", problem, ALARMS, serious=not node.connected)
     running = {one.name for one in venue.services if one.state == "running"}
     for one in venue.services:
         if one.state in {"failed", "lost", "absent"}:
@@ -75,7 +82,25 @@ def health(venue: Processes) -> Iterator[Finding]:
             yield Finding("health", problem, start, serious=one.name not in running)
         else:
             for alarm in one.alarms:
-                yield Finding("health", f"service {one.name}: {alarm}", "remove the alarm's cause")
+                yield Finding("health", f"service {one.name}: {alarm}", ALARMS)
+
+
+def coverage(venue: Processes) -> Iterator[Finding]:
+    """Every node and usual service has reported its settings."""
+    for view in venue.shards.values():
+        answered = {one.nodes[0].name for one in view.answers}
+        silent = [x.endpoint for x in view.nodes if x.name not in answered and x.kind != "arbiter"]
+        if unasked := {*silent} - view.errors.keys():
+            problem = f"the nodes at {some_of(unasked)} were not asked"
+            yield Finding("unchecked", problem, "name every node in --endpoints", serious=True)
+    missing = {*service_names()} - {one.name for one in venue.services}
+    start = "start them with `exchange up` or `exchange service run`"
+    if stopped := missing & venue.consumers:
+        problem = f"these services have stopped: {some_of(stopped)}"
+        yield Finding("health", problem, f"{start}, or `exctl service forget` each", serious=True)
+    if unused := [name for name in missing - stopped if load_service(name).default]:
+        problem = f"these services do not run, so their safeguards are off: {some_of(unused)}"
+        yield Finding("services", problem, start)
 
 
 def versions(venue: Processes) -> Iterator[Finding]:
@@ -103,7 +128,7 @@ def turned_off(overrides: Mapping[str, str], fix: str) -> Iterator[Finding]:
     """The safeguards among some explicit settings that do not have the recommended value."""
     for key, text in sorted(overrides.items()):
         if (row := DEFAULTS.get(key)) and row.is_safeguard and json.loads(text) != row.values[-1]:
-            problem = f"{key} = {text} turns a safeguard off: {row.effect}"
+            problem = f"{key} = {text} turns off the safeguard by which {row.effect}"
             yield Finding("safeguard", problem, fix, serious=True)
 
 
@@ -129,7 +154,8 @@ def storage(venue: Processes) -> Iterator[Finding]:
         yield Finding(
             "encryption",
             f"the data of {some_of(plain)} is not encrypted",
-            "run `exctl encryption enable` on each while it is stopped, or encrypt its disk",
+            "exctl encryption keygen KEY, then on each stopped node: exctl encryption enable KEY "
+            "--data DIR; or encrypt the disks",
         )
 
 

@@ -40,6 +40,11 @@ def doctor(app: App) -> None:
                 f"{'SERIOUS' if one.serious else 'warning'}  {one.check}: {one.problem}"
             )
             app.output.note(f"         fix: {one.fix}")
+        if any("services.toml" in one.fix for one in findings):
+            app.output.note(
+                "services read services.toml when they start; for `exchange up`, create it in the "
+                "data directory"
+            )
         app.output.note(f"serious: {serious}, warnings: {len(findings) - serious}")
     else:
         app.output.items("findings", [one._asdict() for one in findings])

@@ -61,7 +61,8 @@ def review(ctx: Context[Config]) -> Iterator[Finding]:
         yield Finding(
             "personal-data",
             "customers' personal data is stored unencrypted",
-            "run `exctl encryption keygen FILE`, and set personal_data_key_file in services.toml",
+            "run `exctl encryption keygen FILE`, and give its absolute path as "
+            "personal_data_key_file in services.toml",
         )
     paid = {asset for asset, _ in ctx.records.items(ASSETS)}
     if unwatched := paid - ctx.config.aml.thresholds.keys():

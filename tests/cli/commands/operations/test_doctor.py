@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from exchange.config.node_config import OuchConfig
+from exchange.rpc.access.identities import CONSUMERS
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import venue
 from tests.shard_rig import sharded
@@ -68,3 +69,10 @@ async def test_a_shard_that_is_down_is_not_taken_for_sound(tmp_path):
         assert "XYZ" in (await serious(v))["price-protection"]
         await v.stop_shard("s2")
         assert {"health", "unchecked", "tls"} <= (await serious(v, "--timeout", 1)).keys()
+
+
+async def test_a_service_that_was_stopped_in_good_order_is_missed(tmp_path):
+    async with venue(tmp_path) as v:
+        await v.admin.put_record(CONSUMERS, "audit", b"1")
+        assert "audit" in (await serious(v))["health"]
+        assert "warning  services: these services do not run" in await exctl(v, "doctor", code=5)
