@@ -57,7 +57,9 @@ def plan_instrument(
     changes.once("symbol", symbol)
     old = changes.state.instruments.get(symbol)
     if changes.listing_values:
-        entry = changes.listing_values.edited(symbol, old, entry)
+        entry = changes.listing_values.edited(
+            symbol, old, changes.state.volumes.get(symbol, 0), entry
+        )
     volume = entry.pop("average_daily_volume", None)
     new = changes.state.instruments[symbol] = _wanted(old, entry)
     if old is None:

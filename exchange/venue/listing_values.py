@@ -12,7 +12,7 @@ from functools import partial
 
 import msgspec
 
-from exchange.client import AsyncClient
+from exchange.client import AsyncClient, decimal_of
 from exchange.client import messages as pb
 from exchange.feeds.records import decode_record
 from exchange.model import former_terms
@@ -51,29 +51,35 @@ class ListingValues:
                 former = decode_record(row.namespace, row.key, row.value, Instrument)
                 self._former_symbols.add(former.symbol)
 
-    def edited(self, symbol: str, listed: pb.Instrument | None, entry: Values) -> Values:
+    def edited(
+        self, symbol: str, listed: pb.Instrument | None, volume: int, entry: Values
+    ) -> Values:
         """The entry without the listing values that nobody has edited. Raises FieldError."""
-        given, known = _listing_values(entry), self._applied.get(symbol)
-        exported = self._exported.get(symbol, "").split(", ")
-        applied = {key for key, value in given.items() if value in (known or {}).get(key, ())}
-        kept = applied | {key for key, value in given.items() if f"{key} {value}" in exported}
-        is_new = known is None and symbol not in self._exported
+        given, known = _listing_values(entry), self._applied.get(symbol, {})
+        is_export, written = symbol in self._exported, self._exported.get(symbol, "").split(", ")
+        is_first = not is_export and symbol not in self._applied
+        applied = {key for key, value in given.items() if value in known.get(key, ())}
+        exported = {key for key, value in given.items() if f"{key} {value}" in written}
         if listed is None:
-            if symbol in self._former_symbols and not is_new and kept == given.keys():
+            if symbol in self._former_symbols and not is_first and applied | exported == {*given}:
                 fix = (
                     "write its new symbol, without opening positions in it. "
                     f"`exctl instrument add` lists another {symbol}"
                 )
                 raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
-            self._remember(symbol, given, sent=given)
+            self._remember(symbol, given, replacing=given)
             return entry
-        present = _listing_values(dump(listed, Scale.of(listed)))
+        shown = dump(listed, Scale.of(listed)) | {VOLUME: decimal_of(volume, listed.qty_decimals)}
+        present, movable = _listing_values(shown), self._movable(listed)
         differing = {key for key in given if given[key] != present.get(key, "0")}
-        if is_new:
-            kept = self._movable(listed) & given.keys()
-        if doubted := (kept & differing) - applied - {VOLUME}:
+        as_filed = {key for key in known.keys() - movable if present.get(key) in known[key]}
+        kept = differing & (movable if is_first else (applied | exported) - as_filed)
+        if doubted := kept - applied:
             self.in_doubt.append(f"{symbol} ({', '.join(sorted(doubted))})")
-        self._remember(symbol, given, sent=differing - kept)
+        if not is_export:
+            self._remember(symbol, given, replacing=differing - kept)
+        elif edits := (differing - kept) | (given.keys() - exported):
+            self._remember(symbol, {key: given[key] for key in edits}, replacing=())
         return _without(entry, kept)
 
     def stores(self) -> Iterator[Callable[[], Awaitable[object]]]:
@@ -81,18 +87,18 @@ class ListingValues:
         for symbol, values in self._new.items():
             yield partial(self._client.put_record, NAMESPACE, symbol, msgspec.json.encode(values))
 
-    def _remember(self, symbol: str, given: dict[str, str], sent: Container[str]) -> None:
-        """A value that is sent replaces the earlier ones. Another joins them: files may be many."""
+    def _remember(self, symbol: str, given: dict[str, str], replacing: Container[str]) -> None:
+        """An edit replaces a key's earlier values. Otherwise they stay, for other files."""
         values = dict(self._applied.get(symbol, {}))
         for key, value in given.items():
-            earlier = [] if key in sent else values.get(key, [])
+            earlier = [] if key in replacing else values.get(key, [])
             if value not in earlier:
                 values[key] = [*earlier[:1], *earlier[1:][-RECENT_KEPT:], value]
         if values != self._applied.get(symbol):
             self._new[symbol] = values
 
     def _movable(self, listed: pb.Instrument) -> set[str]:
-        """Without a record, a difference counts as the venue's if the venue can have made it."""
+        """The keys that trading or an adjustment has evidently had a chance to change."""
         if listed.symbol in self._former_symbols:
             return {PRICE, *ADJUSTED}
         return {PRICE} if listed.last_px else set()

@@ -129,3 +129,14 @@ async def test_exports_and_other_files_set_no_price_back(v):
     assert await apply(v, edited.replace("format = 1", 'format = "1"')) == [
         {"reference_price": 1500}
     ]
+    assert await apply(v, STOCK) == []
+
+
+async def test_an_export_hides_no_earlier_file_and_can_take_back_an_edit(v):
+    await close_at(v, "ABC", "104")
+    exported = await exctl(v, "export")
+    assert await apply(v, exported) == []
+    assert await apply(v, 'instruments = [{symbol = "ABC", reference_price = 100}]') == []
+    edited = exported.replace("reference_price = 25", "reference_price = 30")
+    assert await apply(v, edited) == [{"reference_price": 30}]
+    assert await apply(v, exported) == [{"reference_price": 25}]
