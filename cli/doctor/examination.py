@@ -16,6 +16,7 @@ PROCESS_CHECKS = (
     process_checks.authentication,
     process_checks.tls,
     process_checks.health,
+    process_checks.services,
     process_checks.coverage,
     process_checks.versions,
     process_checks.safeguards,
@@ -36,12 +37,10 @@ async def examine(client: AsyncClient, shards: Mapping[str, ClusterView]) -> lis
     """All findings, the serious ones first. A check that cannot run is a serious finding."""
     found: list[Finding] = []
     unchecked: dict[str, ClientError] = {}
-    processes = Processes(shards, [], set())
+    processes = Processes(shards, {})
     try:
-        for shard in (await client.shard_clients()).values():
-            listed = await shard.call(ListServicesRequest())
-            processes.services.extend([*listed.services, *listed.absent])
-            processes.consumers.update(listed.consumers)
+        for name, shard in (await client.shard_clients()).items():
+            processes.registries[name] = await shard.call(ListServicesRequest())
     except ClientError as error:
         unchecked["services"] = error
     results = await asyncio.gather(*(_run(check(client)) for check in MARKET_CHECKS))

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.api.v1.runtime_service_pb2 import ListServicesResponse, ServiceStatus
 from exchange.client.cluster_view import ClusterView, rules_of
 from exchange.client.messages import NodeStatus
 from exchange.model.editions import DEFAULTS
@@ -17,14 +17,15 @@ ALARMS = "do what the alarm says; the log of that process has more"
 
 
 class Processes(NamedTuple):
-    """The status of each shard, under "" if there are none, and the services of all.
-
-    `consumers` are those that the log is kept for, so they have run at some time.
-    """
+    """The nodes and services of each shard, home first; without shards, under ""."""
 
     shards: Mapping[str, ClusterView]
-    services: list[ServiceStatus]
-    consumers: set[str]
+    registries: dict[str, ListServicesResponse]
+
+    @property
+    def services(self) -> list[ServiceStatus]:
+        """Those of all shards."""
+        return [one for listed in self.registries.values() for one in listed.services]
 
     @property
     def nodes(self) -> dict[str, NodeStatus]:
@@ -66,7 +67,7 @@ def tls(venue: Processes) -> Iterator[Finding]:
 
 
 def health(venue: Processes) -> Iterator[Finding]:
-    """Everything runs, without alarms."""
+    """Every node runs, without alarms."""
     start = "start it, or see its log"
     for shard, view in venue.shards.items():
         for endpoint in sorted(view.errors):
@@ -75,32 +76,41 @@ def health(venue: Processes) -> Iterator[Finding]:
             for alarm in () if node.endpoint in view.errors else node.alarms:
                 problem = f"node {_named(shard, node)}: {alarm}"
                 yield Finding("health", problem, ALARMS, serious=not node.connected)
-    running = {one.name for one in venue.services if one.state == "running"}
-    for one in venue.services:
-        if one.state in {"failed", "lost", "absent"}:
-            problem = "; ".join([f"service {one.name} is {one.state}", *one.alarms])
-            yield Finding("health", problem, start, serious=one.name not in running)
-        else:
-            for alarm in one.alarms:
-                yield Finding("health", f"service {one.name}: {alarm}", ALARMS)
+
+
+def services(venue: Processes) -> Iterator[Finding]:
+    """The services of each shard run, without alarms. Only those that run report settings."""
+    start = "start with `exchange up` or `exchange service run`; see the log if that fails"
+    forget = f"{start}. `exctl service forget` drops one that is no longer wanted"
+    for number, (shard, listed) in enumerate(venue.registries.items()):
+        where = f" on {shard}" if shard else ""
+        running = {one.name for one in listed.services if one.state == "running"}
+        rows = [*listed.services, *listed.absent]
+        for one in rows:
+            if one.state in {"failed", "lost", "absent"}:
+                problem = "; ".join([f"service {one.name}{where} is {one.state}", *one.alarms])
+                yield Finding("health", problem, start, serious=one.name not in running)
+            else:
+                for alarm in one.alarms:
+                    yield Finding("health", f"service {one.name}{where}: {alarm}", ALARMS)
+        local = {name for name in service_names() if not (number and load_service(name).spans)}
+        missing = local - {one.name for one in rows}
+        if stopped := missing & {*listed.consumers}:  # a node lists them as absent only later
+            problem = f"these services have stopped{where}: {some_of(stopped)}"
+            yield Finding("health", problem, forget, serious=True)
+        if unused := [name for name in missing - stopped if load_service(name).default]:
+            problem = f"these services do not run{where}, and are not checked: {some_of(unused)}"
+            yield Finding("services", problem, start)
 
 
 def coverage(venue: Processes) -> Iterator[Finding]:
-    """Every node and usual service has reported its settings."""
+    """Every node has reported its settings."""
     for view in venue.shards.values():
         answered = {one.nodes[0].name for one in view.answers}
         silent = [x.endpoint for x in view.nodes if x.name not in answered and x.kind != "arbiter"]
         if unasked := {*silent} - view.errors.keys():
             problem = f"the nodes at {some_of(unasked)} were not asked"
             yield Finding("unchecked", problem, "name every node in --endpoints", serious=True)
-    missing = {*service_names()} - {one.name for one in venue.services}
-    start = "start them with `exchange up` or `exchange service run`"
-    if stopped := missing & venue.consumers:
-        problem = f"these services have stopped: {some_of(stopped)}"
-        yield Finding("health", problem, f"{start}, or `exctl service forget` each", serious=True)
-    if unused := [name for name in missing - stopped if load_service(name).default]:
-        problem = f"these services do not run, so their safeguards are off: {some_of(unused)}"
-        yield Finding("services", problem, start)
 
 
 def versions(venue: Processes) -> Iterator[Finding]:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import sys
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.framework.confirm import confirm
+from cli.framework.output import warn
 from cli.framework.verb import App
 from exchange.model.editions import DEFAULTS
 from exchange.model.findings import some_of
@@ -48,10 +50,17 @@ async def confirm_edition(app: App, changes: Changes, *, is_file: bool, yes: boo
 
 
 async def _old_processes(app: App, client: AsyncClient) -> set[str]:
-    from cli.inspection.cluster_view import ask_shards
+    from cli.inspection.cluster_view import ask_all, ask_shards
 
-    views = (await ask_shards(app.connection)).values()
-    found = {(node.name, node.version) for view in views for node in view.nodes if node.engine}
+    found: set[tuple[str, str]] = set()
+    for view in (await ask_shards(app.connection)).values():
+        for node in (one for one in view.nodes if one.kind != "arbiter"):
+            own = node if node.version else None  # a peer's row about it has none
+            own = own or (await ask_all(replace(app.connection, endpoints=node.endpoint))).foremost
+            if own:
+                found.add((own.name, own.version))
+            else:
+                warn(f"warning: {node.name} does not answer; start it only on this release")
     for shard in (await client.shard_clients()).values():
         found |= {(one.name, one.version) for one in await shard.services() if one.state != "lost"}
     return {f"{name} ({version})" for name, version in found if version.startswith(BEFORE_EDITIONS)}

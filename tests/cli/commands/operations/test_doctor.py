@@ -72,7 +72,9 @@ async def test_a_shard_that_is_down_is_not_taken_for_sound(tmp_path):
 
 
 async def test_a_service_that_was_stopped_in_good_order_is_missed(tmp_path):
-    async with venue(tmp_path) as v:
-        await v.admin.put_record(CONSUMERS, "audit", b"1")
-        assert "audit" in (await serious(v))["health"]
+    async with sharded(tmp_path, "audit") as v:
+        await v.admin.pinned("s2").put_record(CONSUMERS, "audit", b"1")
+        problem = (await serious(v))["health"]
+        assert "audit" in problem
+        assert "on s2" in problem
         assert "warning  services: these services do not run" in await exctl(v, "doctor", code=5)
