@@ -99,7 +99,7 @@ class Connection(asyncio.Protocol):
         self._soup = soup.ServerSession(time.monotonic())
         self._buffer = bytearray()
         self._steps: asyncio.Queue[Step] = asyncio.Queue()
-        self._is_waiting = self._is_reading_orders = self._has_heard = False
+        self.is_waiting = self._is_reading_orders = self._has_heard = False
         self.in_flight = self._bytes_before_login = 0
         self._answered, self._writable = asyncio.Event(), asyncio.Event()
         self._is_full = False
@@ -146,7 +146,7 @@ class Connection(asyncio.Protocol):
             return
         self._has_heard = True
         try:
-            is_clear = self._is_reading_orders and not (self._buffer or self._is_waiting)
+            is_clear = self._is_reading_orders and not (self._buffer or self.is_waiting)
             if is_clear and self.in_flight < IN_FLIGHT_MAX:
                 size, body, count = self._requests.orders(data, self._run_max)
                 if count:
@@ -172,7 +172,7 @@ class Connection(asyncio.Protocol):
 
     def submit_alone(self, body: bytes, count: int) -> None:
         """Submit commands, or wait until they are admitted."""
-        if not self._is_waiting:
+        if not self.is_waiting:
             try:
                 return self._admit(body, count)
             except (Overloaded, NotServing):
@@ -207,7 +207,7 @@ class Connection(asyncio.Protocol):
     def _read(self) -> None:
         buffer = self._buffer
         for _ in range(RUN):
-            if not buffer or self._is_waiting or self._ended.done():
+            if not buffer or self.is_waiting or self._ended.done():
                 return
             if self.in_flight >= IN_FLIGHT_MAX:
                 self._wait(self._drain)
@@ -226,7 +226,7 @@ class Connection(asyncio.Protocol):
             packet = bytes(buffer[:size])
             del buffer[:size]
             self._take(packet)
-        if not self._is_waiting:
+        if not self.is_waiting:
             self._wait(partial(asyncio.sleep, 0))
 
     def _take(self, packet: bytes) -> None:
@@ -246,9 +246,9 @@ class Connection(asyncio.Protocol):
         async def end() -> None:
             self.end(reason)
 
-        was_waiting = self._is_waiting
+        was_waiting = self.is_waiting
         self._intake.flush()
-        if self._is_waiting and not was_waiting:
+        if self.is_waiting and not was_waiting:
             self._wait(end)
         else:
             self.end(reason)
@@ -298,7 +298,7 @@ class Connection(asyncio.Protocol):
 
     def _wait(self, step: Step) -> None:
         self._intake.flush()  # if it is refused, its retry comes before this step
-        self._is_waiting = True
+        self.is_waiting = True
         if not self._transport.is_closing():
             self._transport.pause_reading()
         self._steps.put_nowait(step)
@@ -321,7 +321,7 @@ class Connection(asyncio.Protocol):
         while True:
             await (await self._steps.get())()
             if self._steps.empty():
-                self._is_waiting = False
+                self.is_waiting = False
                 self._read()
             if self._steps.empty() and not self._transport.is_closing():
                 self._transport.resume_reading()
@@ -340,7 +340,7 @@ class Connection(asyncio.Protocol):
             except NotServing:  # heartbeats must not keep a client on a deposed primary
                 if now - leased_at > NO_LEASE_S or not self._core.may_tell:
                     raise
-            if self._has_heard or (self._is_waiting and self._writable.is_set()):
+            if self._has_heard or (self.is_waiting and self._writable.is_set()):
                 self._has_heard = False
                 list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
             self._write(self._soup.tick(now))

@@ -19,12 +19,14 @@ class Sender(Protocol):
     Attributes:
         in_flight: its commands that are not answered; the intake lowers it.
         is_draining: it waits for `answered`.
+        is_waiting: it has commands or other steps queued, which later ones must follow.
     """
 
     member_id: int
     origin: Origin
     in_flight: int
     is_draining: bool
+    is_waiting: bool
 
     def submit_alone(self, body: bytes, count: int) -> None:
         """Submit commands that the intake could not, after any earlier ones."""
@@ -56,6 +58,9 @@ class Intake:
         """Take command records. They count as in flight from now on."""
         if count > self._room:
             self._begin()
+            if sender.is_waiting:  # that flush has left its earlier commands for a retry
+                sender.submit_alone(body, count)
+                return
         self._room -= count
         sender.in_flight += count
         self._senders.append(sender)

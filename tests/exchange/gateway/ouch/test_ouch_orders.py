@@ -10,9 +10,11 @@ import pytest
 from exchange.client import instrument
 from exchange.config.node_config import CpuConfig, LimitsConfig
 from exchange.engine.build import BUILT_ENGINES
+from exchange.errors import Overloaded
 from exchange.feeds import soupbintcp
 from exchange.gateway.ouch import connection, open_orders, stream
 from exchange.model.event import Accepted
+from exchange.node.market.member_rates import MemberRates
 from replication.local_log import LocalLog
 from tests.ouch_rig import cancel, decode, enter, frame, login, modify, replace
 from tests.waiting import eventually
@@ -126,6 +128,22 @@ async def test_a_burst_is_throttled_in_order_and_replays_from_any_number(start, 
         assert again.received == alice.received[number - 1 :]
     assert (await v.ouch("alice", sequence=2002)).rejected == "S"
     assert (await v.ouch("alice", session="OTHER")).rejected == "S"
+
+
+async def test_orders_do_not_overtake_those_that_wait_for_the_rate(start, monkeypatch):
+    """The rate refuses the first run of orders, and has room again when the second is due."""
+    v = await start(node={"limits": LimitsConfig(member_rate=500, session_commands=2)})
+    alice, refusals = await v.ouch("alice"), []
+
+    def take(*_):
+        refusals.append(Overloaded("RATE_EXCEEDED", "too fast", retry_after_ms=20))
+        if len(refusals) <= 2:
+            raise refusals[-1]
+
+    monkeypatch.setattr(MemberRates, "take", take)
+    monkeypatch.setattr(MemberRates, "take_all", lambda *_: bool(refusals))
+    alice.send(*map(enter, "abcd"))
+    assert [one.token for one in await alice.take(4)] == list("abcd")
 
 
 async def test_an_unreadable_session_is_replaced_but_not_resumed(start):
