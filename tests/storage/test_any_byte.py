@@ -66,7 +66,7 @@ def test_any_flipped_byte_is_detected_or_was_not_in_use(
     metas = st.integers(0, 2 * 4096 - 1) | st.integers(0, 160) | st.integers(4096, 4096 + 160)
     outcomes = {"detected": 0, "unused": 0}
 
-    @settings(max_examples=often(50, thorough=400), deadline=None, database=None)
+    @settings(max_examples=often(150, thorough=400), deadline=None, database=None)
     @given(position=metas | st.integers(0, len(original) - 1), bit=st.integers(0, 7))
     def check(position: int, bit: int) -> None:
         wrong = bytearray(original)

@@ -15,6 +15,7 @@ from exchange.model.command import CancelOrder, CommandKind, EngageKillSwitch
 from exchange.model.enums import CancelReason, KillScope
 from exchange.model.event import AdminAccepted, AdminRejected, Canceled, Expired
 from exchange.model.reject import RejectReason
+from exchange.model.retirement import TradesRetired
 from tests.effort import often
 from tests.fuzz.course import Course
 from tests.fuzz.steps import Entry
@@ -71,7 +72,8 @@ class Prophet:
 
     def judge(self, foreseen: Foresight, events: list[object]) -> None:
         """Hold what was foreseen against what came."""
-        first = events[0]
+        # Any entry may begin by retiring a bounded number of old trades.
+        first = next(event for event in events if not isinstance(event, TradesRetired))
         assert isinstance(first, AdminAccepted | AdminRejected)
         if not first.request_id:
             assert isinstance(first, AdminRejected)
