@@ -72,14 +72,18 @@ class ListingValues:
         shown = dump(listed, Scale.of(listed)) | {VOLUME: decimal_of(volume, listed.qty_decimals)}
         present, movable = _listing_values(shown), self._movable(listed)
         differing = {key for key in given if given[key] != present.get(key, "0")}
-        as_filed = {key for key in known.keys() - movable if present.get(key) in known[key]}
-        kept = differing & (movable if is_first else (applied | exported) - as_filed)
+        if is_export:  # its unedited values are not recorded, so they hide no other file's
+            applied = {key for key in applied if given[key] == known[key][-1]}
+            filed = {key for key in known if present.get(key) == known[key][-1]} - {"status"}
+            kept = (differing & (applied | exported)) - (filed - movable)
+            edits = (differing - kept) | (given.keys() - exported)
+            if edits:
+                self._remember(symbol, {key: given[key] for key in edits}, replacing=())
+        else:
+            kept = differing & (applied | (movable - known.keys()))
+            self._remember(symbol, given, replacing=differing - kept)
         if doubted := kept - applied:
             self.in_doubt.append(f"{symbol} ({', '.join(sorted(doubted))})")
-        if not is_export:
-            self._remember(symbol, given, replacing=differing - kept)
-        elif edits := (differing - kept) | (given.keys() - exported):
-            self._remember(symbol, {key: given[key] for key in edits}, replacing=())
         return _without(entry, kept)
 
     def stores(self) -> Iterator[Callable[[], Awaitable[object]]]:
@@ -92,8 +96,9 @@ class ListingValues:
         values = dict(self._applied.get(symbol, {}))
         for key, value in given.items():
             earlier = [] if key in replacing else values.get(key, [])
-            if value not in earlier:
-                values[key] = [*earlier[:1], *earlier[1:][-RECENT_KEPT:], value]
+            if earlier[-1:] != [value]:
+                others = [one for one in earlier[1:] if one != value]
+                values[key] = [*earlier[:1], *others[-RECENT_KEPT:], value]
         if values != self._applied.get(symbol):
             self._new[symbol] = values
 

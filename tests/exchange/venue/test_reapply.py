@@ -82,6 +82,7 @@ async def test_an_adjusted_or_retired_option_stays_so(v):
     await v.admin.delete_record("venue.listing", "CALL")  # as release 0.3.0 left it
     assert await apply(v, OPTION) == []
     await exctl(v, "instrument", "update", "CALL", "--status", "retired", "--yes")
+    assert await apply(v, await exctl(v, "export")) == []
     assert await apply(v, OPTION) == []
 
 
@@ -129,13 +130,18 @@ async def test_exports_and_other_files_set_no_price_back(v):
     assert await apply(v, edited.replace("format = 1", 'format = "1"')) == [
         {"reference_price": 1500}
     ]
-    assert await apply(v, STOCK) == []
+    assert await apply(v, STOCK.replace("= 100", "= 200")) == await apply(v, STOCK) == []
+    for price in (1600, 1500):
+        assert await apply(v, edited.replace("= 1500", f"= {price}")) == [
+            {"reference_price": price}
+        ]
 
 
 async def test_an_export_hides_no_earlier_file_and_can_take_back_an_edit(v):
     await close_at(v, "ABC", "104")
     exported = await exctl(v, "export")
     assert await apply(v, exported) == []
+    await apply(v, exported.replace('symbol = "ABC"', 'symbol = "ABC"\naverage_daily_volume = 5'))
     assert await apply(v, 'instruments = [{symbol = "ABC", reference_price = 100}]') == []
     edited = exported.replace("reference_price = 25", "reference_price = 30")
     assert await apply(v, edited) == [{"reference_price": 30}]
