@@ -34,10 +34,13 @@ class Membership:
         self._noted_ns = state.now_ns  # when the register last learned what is committed
         self.pause = ""  # why commits wait for another copy; "" = not paused
 
-    def on_tick(self) -> None:
-        """Propose the next change, if one is due and none is under way."""
+    def on_tick(self, *, is_offered: bool = False) -> None:
+        """Propose the next change, if one is due and none is under way.
+
+        While the lead is offered to another node, a change would race that node's takeover.
+        """
         state = self._state
-        if state.change.pending is None and state.register_healthy:
+        if state.change.pending is None and state.register_healthy and not is_offered:
             self._next()
         self._alarms()
 

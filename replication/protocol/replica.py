@@ -363,7 +363,7 @@ class Replica:
             self._roles.primary.on_tick(write_waits=write_waits)
             if not self._roles.requests.transfer_to:
                 self._roles.primary.give_way()
-            self._roles.membership.on_tick()
+            self._roles.membership.on_tick(is_offered=self.is_offered)
             self._roles.lag.on_tick(self._roles.primary)
         else:
             self._roles.intake.on_tick()

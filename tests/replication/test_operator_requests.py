@@ -109,6 +109,19 @@ def test_a_switch_that_is_always_refused_fails_with_a_definite_outcome() -> None
     assert lab["a"].drafting
 
 
+@pytest.mark.parametrize("slow_ms", range(100, 400, 30))
+def test_the_primary_does_not_outbid_a_successor_whose_write_is_slow(slow_ms: int) -> None:
+    lab = pair()
+    lab.write(2)
+    lab.register_up = False
+    lab.ask("a", "transfer", "b")
+    lab.run(slow_ms)  # b refuses a's heartbeats, since it has promised a higher epoch
+    lab.register_up = True
+    lab.run(700)
+    assert lab.primary().name == "b"
+    assert lab["a"].answers()[-1].ok
+
+
 def test_a_switch_without_a_register_reply_has_an_unknown_outcome() -> None:
     lab = pair()
     lab.write(2)
