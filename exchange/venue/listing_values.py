@@ -67,7 +67,7 @@ class ListingValues:
                     f"`exctl instrument add` lists another {symbol}"
                 )
                 raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
-            self._remember(symbol, given, replacing=given)
+            self._remember(symbol, given, sent=given)
             return entry
         shown = dump(listed, Scale.of(listed)) | {VOLUME: decimal_of(volume, listed.qty_decimals)}
         present, movable = _listing_values(shown), self._movable(listed)
@@ -78,10 +78,10 @@ class ListingValues:
             kept = (differing & (applied | exported)) - (filed - movable)
             edits = (differing - kept) | (given.keys() - exported)
             if edits:
-                self._remember(symbol, {key: given[key] for key in edits}, replacing=())
+                self._remember(symbol, {key: given[key] for key in edits}, sent=edits)
         else:
             kept = differing & (applied | (movable - known.keys()))
-            self._remember(symbol, given, replacing=differing - kept)
+            self._remember(symbol, given, sent=differing - kept)
         if doubted := kept - applied:
             self.in_doubt.append(f"{symbol} ({', '.join(sorted(doubted))})")
         return _without(entry, kept)
@@ -91,14 +91,17 @@ class ListingValues:
         for symbol, values in self._new.items():
             yield partial(self._client.put_record, NAMESPACE, symbol, msgspec.json.encode(values))
 
-    def _remember(self, symbol: str, given: dict[str, str], replacing: Container[str]) -> None:
-        """An edit replaces a key's earlier values. Otherwise they stay, for other files."""
+    def _remember(self, symbol: str, given: dict[str, str], sent: Container[str]) -> None:
+        """The value sent last ends its list. An export's edit keeps other files' values."""
         values = dict(self._applied.get(symbol, {}))
         for key, value in given.items():
-            earlier = [] if key in replacing else values.get(key, [])
-            if earlier[-1:] != [value]:
-                others = [one for one in earlier[1:] if one != value]
-                values[key] = [*earlier[:1], *others[-RECENT_KEPT:], value]
+            earlier = values.get(key, [])
+            others = [one for one in earlier if one != value]
+            others = others[:1] + others[1:][-RECENT_KEPT:]
+            if key in sent:
+                values[key] = [*others, value] if symbol in self._exported else [value]
+            elif value not in earlier:
+                values[key] = [value, *others]
         if values != self._applied.get(symbol):
             self._new[symbol] = values
 

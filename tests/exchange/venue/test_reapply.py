@@ -135,6 +135,8 @@ async def test_exports_and_other_files_set_no_price_back(v):
         assert await apply(v, edited.replace("= 1500", f"= {price}")) == [
             {"reference_price": price}
         ]
+    await v.admin.split_instrument("NEW", 2, 1, "split")
+    assert await apply(v, STOCK) == await apply(v, edited) == []
 
 
 async def test_an_export_hides_no_earlier_file_and_can_take_back_an_edit(v):
