@@ -81,7 +81,9 @@ async def plan(
         state.overrides |= await configured_overrides(client)
     changes = Changes(client, state)
     if source.is_venue_file and venue.instruments and state.rules_version >= RULES_9:
-        changes.listing_values = ListingValues(reader or client, venue.as_exported)
+        changes.listing_values = ListingValues(
+            reader or client, venue.as_exported, source.path.name
+        )
         await changes.listing_values.read()
     await asyncio.to_thread(_plan_entries, changes, source, shard)  # seconds for a large file
     refuse(source.path, source.first_errors())

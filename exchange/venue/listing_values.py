@@ -1,14 +1,16 @@
 """The keys of an instrument that the venue itself changes: by a close, corporate action or expiry.
 
-A venue file must not set them back. A record per symbol keeps the values that files have had, an
-export carries those that it was written with, and a key is sent only if it has none of them.
+A venue file must not set them back. A key is sent if its file has been edited, or if that undoes
+only what other files have set. A record per symbol has each key's `History`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Container, Iterator, Mapping
+import zlib
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
+from typing import NamedTuple
 
 import msgspec
 
@@ -24,8 +26,65 @@ NAMESPACE = "venue.listing"
 PRICE, VOLUME = "reference_price", "average_daily_volume"
 ADJUSTED = ("contract_multiplier", "option.strike_price", "option.underlying")
 KEYS = (PRICE, *ADJUSTED, VOLUME, "status")
-RECENT_KEPT = 16
-Applied = dict[str, list[str]]
+HISTORY_MAX = 24
+
+
+class Given(NamedTuple):
+    """A key's value in a file.
+
+    Attributes:
+        file: a checksum of the file's name.
+        exported: the value that an export was written with, or "none"; "" in other files.
+    """
+
+    file: int
+    exported: str
+    value: str
+
+
+class History(msgspec.Struct, frozen=True):
+    """What files have done with one key. Both lists have the newest last.
+
+    Attributes:
+        given: the values that were new to their files.
+        in_force: the key's values since the market last changed it, if the last is still present.
+    """
+
+    given: tuple[Given, ...] = ()
+    in_force: tuple[str, ...] = ()
+
+    def related(self, now: Given) -> list[Given]:
+        """The entries of files that may be earlier versions or copies of this one."""
+        return [one for one in self.given if one.exported == now.exported]
+
+    def is_new(self, now: Given) -> bool:
+        """Whether the file had another value last time. One of unknown name may be any copy."""
+        related = self.related(now)
+        own = [one.value for one in related if one.file == now.file]
+        return now.value not in (own[-1:] or [now.exported, *(one.value for one in related)])
+
+    def is_edit(self, now: Given) -> bool:
+        """As `is_new`, but an export's own value is no edit: it may have been written again."""
+        return now.value != now.exported and self.is_new(now)
+
+    def since_move(self, present: str) -> tuple[str, ...]:
+        """The values that a file can go back to without undoing the market's change."""
+        return self.in_force if self.in_force[-1:] == (present,) else (present,)
+
+    def after(self, now: Given, replaced: str | None) -> History:
+        """With a file applied. `replaced` is the value before, if the file has changed it."""
+        given, in_force = list(self.given), self.in_force
+        if self.is_new(now):
+            given = [*(one for one in given if one != now), now]
+        if len(given) > HISTORY_MAX:  # each file's last value is dropped last
+            last = {one[:2]: one for one in given}.values()
+            given.remove(next((one for one in given if one not in last), given[0]))
+        if replaced is not None:
+            in_force = (*(x for x in self.since_move(replaced) if x != now.value), now.value)
+        return History(tuple(given), in_force[-HISTORY_MAX:])
+
+
+Record = dict[str, History]
 
 
 class ListingValues:
@@ -35,17 +94,18 @@ class ListingValues:
         in_doubt: the symbols that keep a value although the file may have been meant to change it.
     """
 
-    def __init__(self, client: AsyncClient, exported: Mapping[str, str]) -> None:
+    def __init__(self, client: AsyncClient, exported: Mapping[str, str], file_name: str) -> None:
         self.in_doubt: list[str] = []
         self._client, self._exported = client, exported
-        self._applied: dict[str, Applied] = {}
-        self._new: dict[str, Applied] = {}
+        self._file = zlib.crc32(file_name.encode(errors="replace"))
+        self._records: dict[str, Record] = {}
+        self._new: dict[str, Record] = {}
         self._former_symbols: set[str] = set()
 
     async def read(self) -> None:
         """Load the records. Raises UnreadableRecord."""
         for row in await self._client.list_records(NAMESPACE):
-            self._applied[row.key] = decode_record(NAMESPACE, row.key, row.value, Applied)
+            self._records[row.key] = decode_record(NAMESPACE, row.key, row.value, Record)
         for shard in (await self._client.shard_clients()).values():
             for row in await shard.list_records(former_terms.NAMESPACE):
                 former = decode_record(row.namespace, row.key, row.value, Instrument)
@@ -55,34 +115,33 @@ class ListingValues:
         self, symbol: str, listed: pb.Instrument | None, volume: int, entry: Values
     ) -> Values:
         """The entry without the listing values that nobody has edited. Raises FieldError."""
-        given, known = _listing_values(entry), self._applied.get(symbol, {})
-        is_export, written = symbol in self._exported, self._exported.get(symbol, "").split(", ")
-        is_first = not is_export and symbol not in self._applied
-        applied = {key for key, value in given.items() if value in known.get(key, ())}
-        exported = {key for key, value in given.items() if f"{key} {value}" in written}
+        record, given = self._records.get(symbol, {}), self._given(symbol, entry)
         if listed is None:
-            if symbol in self._former_symbols and not is_first and applied | exported == {*given}:
-                fix = (
-                    "write its new symbol, without opening positions in it. "
-                    f"`exctl instrument add` lists another {symbol}"
-                )
-                raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
-            self._remember(symbol, given, sent=given)
+            self._refuse_former_symbol(symbol, given)
+            self._new[symbol] = record | {
+                key: record.get(key, History()).after(now, None) for key, now in given.items()
+            }
             return entry
         shown = dump(listed, Scale.of(listed)) | {VOLUME: decimal_of(volume, listed.qty_decimals)}
-        present, movable = _listing_values(shown), self._movable(listed)
-        differing = {key for key in given if given[key] != present.get(key, "0")}
-        if is_export:  # its unedited values are not recorded, so they hide no other file's
-            applied = {key for key in applied if given[key] == known[key][-1]}
-            filed = {key for key in known if present.get(key) == known[key][-1]} - {"status"}
-            kept = (differing & (applied | exported)) - (filed - movable)
-            edits = (differing - kept) | (given.keys() - exported)
-            if edits:
-                self._remember(symbol, {key: given[key] for key in edits}, sent=edits)
-        else:
-            kept = differing & (applied | (movable - known.keys()))
-            self._remember(symbol, given, sent=differing - kept)
-        if doubted := kept - applied:
+        values, movable = _listing_values(shown), self._movable(listed)
+        kept, doubted = set(), set()
+        for key, now in given.items():
+            history, present = record.get(key, History()), values.get(key, "0")
+            related = history.related(now)
+            is_first = not (now.exported or related)  # it may be older than the market's change
+            is_edit = history.is_edit(now) and not (is_first and key in movable)
+            is_rollback = now.value in history.since_move(present) and key != "status"
+            is_sent = now.value != present and (is_edit or is_rollback)
+            if now.value != present and not is_sent:
+                kept.add(key)
+                own = [one for one in related if one.file == now.file]
+                if [one.value for one in (own or related)[-1:]] != [now.value]:
+                    doubted.add(key)
+            if (after := history.after(now, present if is_sent else None)) != history:
+                self._new.setdefault(symbol, dict(record))[key] = after
+        if symbol not in self._records and symbol not in self._exported:
+            self._new.setdefault(symbol, {})  # a rename is noticed even without listing values
+        if doubted:
             self.in_doubt.append(f"{symbol} ({', '.join(sorted(doubted))})")
         return _without(entry, kept)
 
@@ -91,19 +150,26 @@ class ListingValues:
         for symbol, values in self._new.items():
             yield partial(self._client.put_record, NAMESPACE, symbol, msgspec.json.encode(values))
 
-    def _remember(self, symbol: str, given: dict[str, str], sent: Container[str]) -> None:
-        """The value sent last ends its list. An export's edit keeps other files' values."""
-        values = dict(self._applied.get(symbol, {}))
-        for key, value in given.items():
-            earlier = values.get(key, [])
-            others = [one for one in earlier if one != value]
-            others = others[:1] + others[1:][-RECENT_KEPT:]
-            if key in sent:
-                values[key] = [*others, value] if symbol in self._exported else [value]
-            elif value not in earlier:
-                values[key] = [value, *others]
-        if values != self._applied.get(symbol):
-            self._new[symbol] = values
+    def _given(self, symbol: str, entry: Values) -> dict[str, Given]:
+        pairs = (pair.partition(" ") for pair in self._exported.get(symbol, "").split(", "))
+        exported = {key: value for key, _, value in pairs}
+        absent = "none" if symbol in self._exported else ""
+        return {
+            key: Given(self._file, exported.get(key, absent), value)
+            for key, value in _listing_values(entry).items()
+        }
+
+    def _refuse_former_symbol(self, symbol: str, given: Mapping[str, Given]) -> None:
+        """An unchanged entry of a renamed instrument must not list a second one."""
+        record = self._records.get(symbol, {})
+        is_known = symbol in self._records or symbol in self._exported
+        is_edited = any(record.get(key, History()).is_edit(now) for key, now in given.items())
+        if symbol in self._former_symbols and is_known and not is_edited:
+            fix = (
+                "write its new symbol, without opening positions in it. "
+                f"`exctl instrument add` lists another {symbol}"
+            )
+            raise FieldError({"symbol": f"{symbol} has been renamed; {fix}"})
 
     def _movable(self, listed: pb.Instrument) -> set[str]:
         """The keys that trading or an adjustment has evidently had a chance to change."""

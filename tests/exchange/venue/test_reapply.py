@@ -30,14 +30,14 @@ option = {underlying = "ABC", option_type = "call", style = "american", strike_p
 
 
 @pytest.fixture
-async def v(tmp_path):
-    async with venue(tmp_path) as v:
+async def v(tmp_path, request):
+    async with venue(tmp_path, **getattr(request, "param", {})) as v:
         yield v
 
 
-async def apply(v, text, read=read_venue):
-    (v.path / "venue").write_text(text)
-    changes = await plan(v.admin, read(v.path / "venue"))
+async def apply(v, text, read=read_venue, name="venue"):
+    (v.path / name).write_text(text)
+    changes = await plan(v.admin, read(v.path / name))
     await send(changes)
     v.warnings = " ".join(changes.warnings)
     return [one.after for one in changes.items]
@@ -94,6 +94,7 @@ async def test_a_renamed_symbol_is_not_listed_again(v):
     assert await apply(v, STOCK.replace("NEW", "NEWER")) == []
 
 
+@pytest.mark.parametrize("v", [{"edition": None}], ids=["no edition"], indirect=True)
 async def test_an_edition_is_shown_confirmed_and_exported_with_its_overrides(v):
     (file := v.path / "venue.toml").write_text("edition = 0.4\ncash_accounts = false")
     shown = await exctl(v, "apply", "-f", file, "--dry-run")
@@ -118,19 +119,16 @@ async def test_exports_and_other_files_set_no_price_back(v):
     await close_at(v, "NEW", "3140")
     before_split = await exctl(v, "export")
     await v.admin.split_instrument("NEW", 2, 1, "split")
-    for text in (
-        await exctl(v, "export"),
-        STOCK,
-        before_split,
-        STOCK.replace("3000", "1570"),
-        STOCK,
-    ):
+    for text in (await exctl(v, "export"), STOCK, before_split):
         assert await apply(v, text) == []
+    assert await apply(v, STOCK.replace("3000", "1570"), name="copy") == await apply(v, STOCK) == []
     edited = before_split.replace("reference_price = 3140", "reference_price = 1500")
     assert await apply(v, edited.replace("format = 1", 'format = "1"')) == [
         {"reference_price": 1500}
     ]
-    assert await apply(v, STOCK.replace("= 100", "= 200")) == await apply(v, STOCK) == []
+    assert (
+        await apply(v, STOCK.replace("= 100", "= 200"), name="more") == await apply(v, STOCK) == []
+    )
     for price in (1600, 1500):
         assert await apply(v, edited.replace("= 1500", f"= {price}")) == [
             {"reference_price": price}

@@ -244,7 +244,7 @@ def _scheduled(path: Path, schedule: Document) -> Source:
 
 
 def _read(params: FileImport) -> Source:
-    """The file's name only labels errors; nothing is read from this machine."""
+    """The file's name is only a label; nothing is read from this machine."""
     path, raw = Path(params.file.name), params.file.content
     if params.kind == "venue":
         venue = convert(parse(decode(raw), parse_float=Decimal), Venue)
