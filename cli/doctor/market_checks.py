@@ -13,12 +13,10 @@ from exchange.client import AsyncClient
 from exchange.model.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
 from exchange.model.findings import Finding, some_of
 from exchange.model.rules_version import RULES_10
+from exchange.model.venue_settings import APPROVAL_KINDS, CRITICAL_APPROVAL_KINDS
 from exchange.venue.fields import dump
 from exchange.venue.state import for_each
 
-MUST_WAIT = {"busts", "cash", "roles"}
-"""Without a second person for these, one can take money or appoint an approver."""
-SHOULD_WAIT = {"clearing", "terms"}
 BOUNDS = ("account_type", "credit_limit", "max_position", "max_position_raw")
 """Limits on what an account can hold in all. A limit per order is none."""
 
@@ -73,12 +71,12 @@ async def price_protection(client: AsyncClient) -> AsyncIterator[Finding]:
 async def second_approver(client: AsyncClient) -> AsyncIterator[Finding]:
     """Sensitive requests wait for a second person."""
     kinds = set((await client.list_approvals()).kinds.split(","))
-    if missing := (MUST_WAIT | SHOULD_WAIT) - kinds:
+    if missing := set(APPROVAL_KINDS) - kinds:
         yield Finding(
             "second-approver",
             f"no second approver is required for {some_of(missing)}",
             "add and invite a second admin, then: exctl approval require all",
-            serious=bool(missing & MUST_WAIT),
+            serious=bool(missing & CRITICAL_APPROVAL_KINDS),
         )
 
 

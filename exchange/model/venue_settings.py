@@ -14,5 +14,10 @@ CASH_ACCOUNTS: Final = "cash_accounts"
 EDITION: Final = "edition"
 """In `POLICIES`."""
 
+CRITICAL_APPROVAL_KINDS: Final = frozenset({"busts", "cash", "roles"})
+"""Without a second person for these, one can take money or appoint an approver."""
+APPROVAL_KINDS: Final = tuple(sorted(CRITICAL_APPROVAL_KINDS | {"clearing", "terms"}))
+"""The kinds of request that the approval policy can hold for a second person."""
+
 OVERRIDES: Final = {CASH_ACCOUNTS: POLICIES, BINANCE_STRICT: SETTINGS}
 """The settings of an edition that a record overrides, each with that record's namespace."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.verb import App, Verb, noun, with_app
+from exchange.model.venue_settings import APPROVAL_KINDS as KINDS
 
 if TYPE_CHECKING:
     from cli.framework.output import Columns
@@ -14,7 +15,6 @@ if TYPE_CHECKING:
 
 approval = noun("approval", "Second approver: require, list, approve, reject.")
 
-KINDS = ("busts", "cash", "clearing", "roles", "terms")
 COLUMNS: Columns[Approval] = {
     "id": lambda row: row.id,
     "state": lambda row: row.state,
