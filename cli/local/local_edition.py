@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 SETUP_S = 60.0
 
 
@@ -35,8 +33,3 @@ def not_settled(wanted: str | None, why: str) -> str:
     if wanted:
         return f"--edition {wanted} WAS NOT APPLIED: {why}. `exctl edition set {wanted}` selects it"
     return f"the edition is not known: {why}"
-
-
-def without_edition(notice: str) -> str:
-    """The lines of an earlier start, except that on the edition, which may have changed since."""
-    return re.sub(r"(?m)^(no |the |--)?edition .*\n", "", notice)

@@ -19,6 +19,8 @@ LOG_FILE = "services.log"
 DATA_DIR = "services"
 NOTICE_FILE = "services.txt"
 """What was printed at the start. It holds the console's sign-in link, so it is private."""
+AT_START = "(at the start) "
+"""Marks its lines that can become outdated, which a second `exchange up` leaves out."""
 
 START_S = 60.0
 STOP_S = 15.0
@@ -63,10 +65,12 @@ class ServiceProcess:
             except TimeoutError:
                 self._notify([f"the services are still starting; see {self._data / LOG_FILE}"])
 
-    def announce(self, lines: list[str]) -> None:
-        """Add to what is printed at this start."""
+    def announce(self, lines: list[str], *, once: bool = False) -> None:
+        """Add to what is printed at this start and, unless `once`, by a second `exchange up`."""
+        if once:
+            lines = [AT_START + line for text in lines for line in text.splitlines()]
         if lines:
-            self._notify([*services_notice(self._data).splitlines(), *lines])
+            self._notify([*_notice_lines(self._data), *lines])
 
     async def stop(self) -> None:
         """Stop the services. Call this while the nodes still run."""
@@ -130,9 +134,14 @@ class ServiceProcess:
             (self._data / name).unlink(missing_ok=True)
 
 
-def services_notice(data: Path) -> str:
+def services_notice(data: Path, *, is_starting: bool = True) -> str:
     """The endpoints and links of the running services, as lines; "" if there are none."""
+    lines = (x for x in _notice_lines(data) if is_starting or not x.startswith(AT_START))
+    return "".join(f"{line.removeprefix(AT_START)}\n" for line in lines)
+
+
+def _notice_lines(data: Path) -> list[str]:
     try:
-        return (data / NOTICE_FILE).read_text("utf-8")
+        return (data / NOTICE_FILE).read_text("utf-8").splitlines()
     except (FileNotFoundError, NotADirectoryError, PermissionError):
-        return ""
+        return []

@@ -277,7 +277,7 @@ async def _make_ready(
     else:
         notice = await settle_edition(endpoints, edition, token)
     await services.start(endpoints)
-    services.announce([notice])
+    services.announce([notice], once=True)
     if not pause:
         services.announce(await invite_first_admin(data, endpoints))
     write_endpoint(data, endpoints)

@@ -204,7 +204,7 @@ class LocalVenue:
                 for each, (name, endpoints) in zip(self._services, shards.items(), strict=True)
             )
         )
-        self._services[0].announce([notice])
+        self._services[0].announce([notice], once=True)
         write_endpoint(data, everywhere, shards=shards)
         click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
         for one in self._shards:

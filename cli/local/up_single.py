@@ -105,7 +105,8 @@ async def _make_ready(
         await paper.set_up(data, endpoint)
     notice = await settle_edition(endpoint, edition, local_token(data))
     await services.start(endpoint)
-    services.announce([notice, *await invite_first_admin(data, endpoint)])
+    services.announce([notice], once=True)
+    services.announce(await invite_first_admin(data, endpoint))
     write_endpoint(data, endpoint)
     click.echo(
         f"the exchange serves gRPC at {endpoint} (data {data}, pid {os.getpid()})\n"

@@ -14,7 +14,7 @@ from click.core import ParameterSource
 from cli.framework import exit_codes
 from cli.framework.params import EDITION, NUMBER, Whole
 from cli.local.local_auth import has_auth, local_token, turn_on_auth
-from cli.local.local_edition import settle_edition, without_edition
+from cli.local.local_edition import settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
 from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
@@ -157,7 +157,7 @@ def _report_running(data: Path, already: Running, edition: str | None, *, auth: 
         raise click.ClickException(f"{data} runs without authentication; `exchange down` it first")
     where = already.endpoint or "not serving yet"
     click.echo(f"already running: {where} (pid {already.pid}, data {data})")
-    click.echo(without_edition(services_notice(data)), nl=False)
+    click.echo(services_notice(data, is_starting=False), nl=False)
     code = _start_stopped(data) if already.endpoint else exit_codes.OK
     if edition and already.endpoint:
         notice = settle_edition(already.endpoint, edition, local_token(data), is_starting=False)
