@@ -5,7 +5,8 @@ from __future__ import annotations
 import dataclasses
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from exchange.api.v1.order_service_pb2 import NewOrder, ReplaceOrder
@@ -14,9 +15,11 @@ from exchange.client.calls.reference_data import ReferenceDataCalls
 from exchange.client.decimals import price_units, quantity_units
 from exchange.client.displayed import Displayed, displayed_number
 from exchange.client.orders.terms import Terms
+from exchange.model.decimals import parse_decimal
 
 _signature = functools.cache(inspect.signature)
 _TERMS = [one.name for one in dataclasses.fields(Terms) if str(one.type).startswith("Number")]
+_ORDER_METHODS = frozenset({"submit_order", "replace_order", "prepare_order", "prepare_replace"})
 
 
 def bound_arguments(
@@ -57,6 +60,43 @@ def raw_argument(value: Any) -> Any:
 
 def _side(side: Any) -> Any:
     return side and (displayed_number(side[0], "quantity"), displayed_number(side[1], "price"))
+
+
+async def refuse_negative(client: Any, method: str, given: Mapping[str, Any]) -> None:
+    """Raise ValueError for a negative number that the exchange would refuse in API units."""
+    symbol, terms = given.get("symbol"), given.get("terms")
+    prices, positive = [(symbol, given.get("price"))], []
+    if method in _ORDER_METHODS:
+        positive.append(("quantity", given.get("qty")))
+        if terms:
+            prices += [(symbol, terms.stop), (symbol, terms.cap)]
+            positive += [("trail", terms.trail), *(("quantity", x) for x in terms.quantities())]
+    for quote in given.get("quotes", ()):
+        for qty, price in filter(None, (quote.bid, quote.ask)):
+            prices.append((quote.symbol, price))
+            positive.append(("quantity", qty))
+    for what, value in positive:
+        if _is_negative(value):
+            raise ValueError(f"{what} {value} is negative")
+    for named, price in prices:
+        if _is_negative(price):
+            symbol = named or await _symbol_of(client, given)
+            if not (await client.price_scale(symbol)).offset:
+                raise ValueError(f"price {price} is negative, which {symbol} does not allow")
+
+
+def _is_negative(value: Any) -> bool:
+    with suppress(ValueError):  # the conversion reports it
+        return "-" in str(value) and parse_decimal(str(value)) < 0
+    return False
+
+
+async def _symbol_of(client: Any, given: Mapping[str, Any]) -> str:
+    """The instrument of the trade or order that a call names."""
+    if "trade_id" in given:
+        return str((await client.instrument_of_trade(given["trade_id"])).symbol)
+    which = {name: given[name] for name in ("order_id", "account") if name in given}
+    return str((await client.get_order(given.get("orig_cl_ord_id", ""), **which)).symbol)
 
 
 async def counted_options(

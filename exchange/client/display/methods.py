@@ -14,7 +14,7 @@ from typing import Any
 
 from exchange.client.decimals import decimal_of
 from exchange.client.display.answers import DisplayedSession, converter, shown
-from exchange.client.display.arguments import bound_arguments, counted_options
+from exchange.client.display.arguments import bound_arguments, counted_options, refuse_negative
 from exchange.client.orders.session import OrderSession
 from exchange.client.transport.caller import Caller
 from exchange.client.transport.streams import ResumingStream
@@ -42,8 +42,9 @@ def display_class(own: type, plain: type) -> type:
 async def call_displayed(method: Callable[..., Any], raw: Any, /, *args: Any, **named: Any) -> Any:
     """Call a coroutine method of the client `raw` with displayed numbers, and return such."""
     named = await counted_options(raw, method.__name__, args, named)
-    symbol, pending = _start(method, (raw, *args), named)
-    answer = await pending
+    symbol, bound = _bind(method, (raw, *args), named)
+    await refuse_negative(raw, method.__name__, bound.arguments)
+    answer = await method(*bound.args, **bound.kwargs)
     if method.__name__ == "volume_curve":
         decimals = await raw.qty_decimals(symbol)
         return [decimal_of(one, decimals) for one in answer]
@@ -56,8 +57,8 @@ def _converting(method: Callable[..., Any], plain: type[Any]) -> Callable[..., A
 
     def start(self: Any, /, *args: Any, **named: Any) -> Any:
         raw = twin(self, plain)
-        symbol, answer = _start(method, (raw, *args), named)
-        match answer:
+        symbol, bound = _bind(method, (raw, *args), named)
+        match answer := method(*bound.args, **bound.kwargs):
             case ResumingStream():
                 return answer.converted(functools.partial(converter, raw, symbol))
             case AsyncGenerator():
@@ -69,10 +70,10 @@ def _converting(method: Callable[..., Any], plain: type[Any]) -> Callable[..., A
     return functools.wraps(method)(call if inspect.iscoroutinefunction(method) else start)
 
 
-def _start(
+def _bind(
     method: Callable[..., Any], args: tuple[Any, ...], named: dict[str, Any]
-) -> tuple[str, Any]:
-    """Call a method; returns the symbol that its arguments name, and its result."""
+) -> tuple[str, inspect.BoundArguments]:
+    """The symbol that a call names, and its arguments for a client in API units."""
     if method.__name__ in _FOR_GATEWAYS:
         raise TypeError(
             f'{method.__name__} passes messages on unchanged and needs units="raw"; '
@@ -80,7 +81,7 @@ def _start(
         )
     bound = bound_arguments(method, args, named)
     symbol = bound.arguments.get("symbol") or getattr(bound.arguments.get("request"), "symbol", "")
-    return str(symbol), method(*bound.args, **bound.kwargs)
+    return str(symbol), bound
 
 
 def _views_like(client: Any, answer: Any) -> Any:
