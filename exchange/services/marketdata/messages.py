@@ -58,14 +58,15 @@ def candle(bar: Bar) -> pb.Candle:
 def statistics(market: Products, instrument: Instrument, since_ns: int) -> pb.MarketStatistics:
     """Statistics of the trading day, and from the second that holds `since_ns`.
 
-    The last price is adjusted for corporate actions exactly as the high and the low are.
+    The last price is adjusted for corporate actions exactly as the high and the low are. So is the
+    previous close, on a day that had traded before one.
     """
     number = instrument.instrument_id
     found = pb.MarketStatistics(
         symbol=instrument.symbol,
         day=candle(market.tape.since(number, market.state.day_start_ns)),
         rolling=candle(market.tape.since(number, max(since_ns - since_ns % SECOND, 0))),
-        previous_close=instrument.reference_price,
+        previous_close=market.tickers[number].previous_close or instrument.reference_price,
         quote=quote(market, instrument),
     )
     close = found.rolling.close or found.day.close

@@ -13,7 +13,7 @@ import msgspec
 
 from exchange.engine.port import Engine, InstrumentView
 from exchange.feeds import indices
-from exchange.feeds.adjustments import adjustments_in
+from exchange.feeds.adjustments import Adjustment, adjustments_in
 from exchange.feeds.cadence import Cadence
 from exchange.feeds.indices import Index
 from exchange.feeds.order_queues import BookChange, unpack_changes
@@ -74,6 +74,9 @@ class Ticker(msgspec.Struct):
     Attributes:
         seq, ts_ns: of the last change; `statistics_seq` leaves out changes of `bbo`.
         mark: the last price after a corporate action, until the next trade.
+        previous_close: set by a corporate action on a day that has traded, because clearing then
+            takes the reference price from the last trade. 0 = it is the reference price.
+        awaits_reference: the next change of the reference price belongs to that action.
     """
 
     bbo: tuple[int, ...] = (0, 0, 0, 0)
@@ -82,6 +85,8 @@ class Ticker(msgspec.Struct):
     ts_ns: int = 0
     statistics_seq: int = 0
     mark: Decimal | None = None
+    previous_close: int = 0
+    awaits_reference: bool = False
 
 
 class ProductState(msgspec.Struct):
@@ -228,13 +233,17 @@ class Products(PublicMarket):
             }
             self.tickers[number].mark = indices.times(self.mark(number), action.price)
             self.tape.adjust(action)
+            self._adjust_previous_close(action)
         self._follow_units(batch)
+        self._follow_references(batch)
         self._fold_trading([batch])
         self._restate(*(action.instrument_id for action in actions))
         for _, _, event in batch.of_kinds(_RARE):
             match event:
                 case TradingDayChanged():
                     state.day_start_ns = self.ts_ns
+                    for ticker in self.tickers.values():
+                        ticker.previous_close, ticker.awaits_reference = 0, False
                     self._restate(*self.tickers)
                 case InstrumentChanged(instrument=instrument):
                     self._restate(instrument.instrument_id)
@@ -254,6 +263,28 @@ class Products(PublicMarket):
                         state.indices.pop(record.key, None)
                     else:
                         self._restate(*state.define(record))
+
+    def _adjust_previous_close(self, action: Adjustment) -> None:
+        number = action.instrument_id
+        ticker, listed = self.tickers[number], self.directory.instrument(number)
+        close = ticker.previous_close
+        is_split = action.qty != 1  # which scales the reference price itself
+        if listed and not (close or is_split):
+            has_traded = self.tape.since(number, self.state.day_start_ns).trade_count
+            close = listed.reference_price if has_traded else 0
+        ticker.previous_close = min(round(close * action.price), INT64_MAX)
+        ticker.awaits_reference = bool(close)
+
+    def _follow_references(self, batch: EventBatch) -> None:
+        """A reference price that no corporate action has set is the new previous close."""
+        for _, _, event in batch.of_kinds(_RARE):
+            if isinstance(event, InstrumentChanged):
+                former = self.directory.instrument(number := event.instrument.instrument_id)
+                if former and former.reference_price != event.instrument.reference_price:
+                    ticker = self.tickers[number]
+                    if not ticker.awaits_reference:
+                        ticker.previous_close = 0
+                    ticker.awaits_reference = False
 
     def _follow_units(self, batch: EventBatch) -> None:
         events = (record.event for record in batch.of_kinds(_RARE))
