@@ -9,7 +9,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.payments import DEPOSIT
 from exchange.model.spelling import one_of
 from exchange.rpc.access.permissions import denied
-from exchange.services.funding.accounts import named_owner, refused, withdrawable
+from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.custody import CustodyUnavailable, Outcome
 from exchange.services.funding.payment import (
@@ -54,6 +54,12 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
         return await change(state=COMPLETED, note=note)
     if by == one.requester and not ctx.auth.is_open:
         raise denied(f"{by} requested this withdrawal; another person must approve it")
+    await ctx.home.sync()
+    try:
+        require_open(ctx, one.owner)
+    except ClientFault as hold:
+        why = f"{one.id} cannot be approved: {hold.message}; resolve that first, or reject it"
+        raise ClientFault(hold.reason, why) from None
     await withdrawable(ctx, one)  # a bust or restore may have left the account in debt
     return await change(state=APPROVED, is_approved=True, note=note)
 

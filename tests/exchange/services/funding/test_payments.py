@@ -145,14 +145,17 @@ async def test_who_may_withdraw(tmp_path):
         watched = await v.context("identity").stores[0].rows(TRANSFERS.select())
         assert [row.amount for row in watched] == ["100"]
 
-        await d.staff("SetKycStatus", status="suspended", **ANN)
-        assert await refusal(d.withdraw("1")) == "KYC_REQUIRED"
+        switch = {"target": {"scope": "KILL_SCOPE_ACCOUNT", **ANN}, "reason": "delays the payout"}
+        await d.staff("EngageKillSwitch", **switch)
         await d.review(key, "approve")
+        await d.staff("SetKycStatus", status="suspended", **ANN)
+        await d.staff("ReleaseKillSwitch", **switch)
+        assert await refusal(d.withdraw("1")) == "KYC_REQUIRED"
 
-        async def note():
-            return (await d.reaches(key, "approved")).note
+        async def is_noted():
+            return "KYC status is suspended" in (await d.reaches(key, "approved")).note
 
-        assert "KYC status is suspended" in await eventually(note)
+        await eventually(is_noted)
         assert d.wallet.paid() == ["0.9"]
 
         for one in (key, by_staff):
