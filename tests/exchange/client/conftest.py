@@ -8,9 +8,14 @@ from pathlib import Path
 import pytest
 
 from exchange.client import AsyncClient, instrument
+from exchange.client.transport import caller
 from exchange.config.node_config import NodeConfig
 from exchange.node.composition import Node
+from tests.clock import Clock, loop_clock
 from tests.exchange.client.lossy_proxy import LossyProxy
+from tests.waiting import TIMEOUT_S
+
+__all__ = ["loop_clock"]
 
 MEMBERS = ("alice", "bob")
 
@@ -39,7 +44,14 @@ async def order_count(client: AsyncClient, *, live_only: bool = False) -> int:
 
 
 @pytest.fixture
-async def venue(tmp_path: Path) -> AsyncIterator[Venue]:
+def long_attempts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """For tests that count attempts: gRPC times them in real time, so a stall would add one."""
+    monkeypatch.setattr(caller, "ATTEMPT_S", TIMEOUT_S)
+    monkeypatch.setattr(caller, "ATTEMPT_S_SEVERAL", TIMEOUT_S)
+
+
+@pytest.fixture
+async def venue(tmp_path: Path, loop_clock: Clock) -> AsyncIterator[Venue]:
     venue = Venue(tmp_path / "data")
     await venue.start()
     async with AsyncClient(venue.endpoint, operator="ops") as client:

@@ -12,7 +12,7 @@ from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.exchange.gateway.test_cluster_servicer import TwinCluster
 from tests.exchange.gateway.venue import Venue as Gateway
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 async def test_cluster_operations_apply_and_record_their_reasons() -> None:
@@ -41,7 +41,7 @@ async def test_cluster_operation_with_unknown_outcome_is_not_retried() -> None:
         endpoint = f"127.0.0.1:{gateway.server.port}"
         async with (
             LossyProxy(endpoint) as proxy,
-            AsyncClient(proxy.endpoint, operator="ann", timeout=5) as client,
+            AsyncClient(proxy.endpoint, operator="ann", timeout=TIMEOUT_S) as client,
         ):
             await client.status()
             proxy.loses_answers = True

@@ -23,6 +23,8 @@ from exchange.client.errors import Fault
 from exchange.config.node_config import AuthConfig, NodeConfig, TlsConfig
 from exchange.node.composition import Node
 
+pytestmark = pytest.mark.usefixtures("loop_clock")
+
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 TOKENS = {"alice": "member", "ann": "operator"}
 
@@ -167,7 +169,7 @@ async def test_tls_connects_to_a_list_of_ip_endpoints(tls_node: Node, certificat
         (certificates / "ann.key").read_bytes(),
         (certificates / "ann.pem").read_bytes(),
     )
-    async with AsyncClient([tls_node.endpoint, "127.0.0.1:1"], tls=tls, timeout=5) as operator:
+    async with AsyncClient([tls_node.endpoint, "127.0.0.1:1"], tls=tls) as operator:
         assert await operator.list_members() == []
 
 
@@ -201,10 +203,11 @@ async def test_without_a_certificate_there_is_no_connection(
 
 
 async def test_plaintext_node_is_distinguished_from_unreachable_node(
-    token_node: Node, certificates: Path
+    token_node: Node, certificates: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     tls = Tls((certificates / "ca.pem").read_bytes())
     assert "it speaks no TLS" in await reason_of(token_node.endpoint, tls)
+    monkeypatch.setattr("exchange.client.transport.route.PROBLEM_S", 60)
     async with AsyncClient("127.0.0.1:1", tls=tls, timeout=0.5) as client:
         with pytest.raises(UnavailableError, match="is it running"):
             await client.list_members()

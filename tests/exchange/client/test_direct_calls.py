@@ -34,8 +34,9 @@ async def test_a_lost_answer_is_retried_or_reported_as_unknown(venue, proxy, clo
     with Client(proxy.endpoint, member="alice", timeout=60) as client:
         await eventually(is_direct)
         await asyncio.to_thread(client.get_instrument, "ABC")
+        await on_stream(client)  # or the lost answer would be the stream's opening, not the order's
         proxy.loses_answers, wanted = True, core.statistics.accepted + 1
-        call = asyncio.create_task(asyncio.to_thread(client.submit_order, "ABC", "buy", 1, "99"))
+        call = asyncio.create_task(submit())
         await eventually(lambda: core.statistics.accepted == wanted)
         if closes:
             await asyncio.to_thread(client.close)
@@ -83,8 +84,9 @@ async def test_the_stream_gives_results_and_errors_from_many_threads(venue):
 
 
 async def test_a_silent_stream_times_out_as_a_call_does(venue, proxy):
-    with Client(proxy.endpoint, member="alice", timeout=1) as client:
+    with Client(proxy.endpoint, member="alice") as client:
         await on_stream(client)
+        client._direct_calls.timeout_s = 0.2  # noqa: SLF001 - only for the call that must time out
         proxy.freeze()
         with pytest.raises(OutcomeUnknownError):
             await asyncio.to_thread(client.submit_order, "ABC", "buy", 1, "1")
@@ -105,6 +107,7 @@ async def test_stream_survives_restart_and_ends_on_key_revocation(venue, ops):
             await asyncio.to_thread(client.submit_order, "ABC", "buy", 1, "1")
 
 
+@pytest.mark.usefixtures("long_attempts")
 async def test_a_node_without_channels_gets_unary_calls(venue, alice):
     with (
         patch.object(blocking_channel, "ORDER_CHANNEL", "/exchange.api.v1.OrderService/Unknown"),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -16,18 +15,18 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from exchange.client import AsyncClient, UnavailableError, new_order
 from exchange.client.errors import Fault, SeqNotAvailableError
 from exchange.client.orders.session import SILENT_S
-from exchange.client.transport import streams
 from exchange.client.transport.caller import ATTEMPT_S_SEVERAL
 from exchange.client.transport.endpoints import ORDER_SERVICE
 from exchange.client.transport.route import Route
-from exchange.client.transport.streams import messages_of
+from exchange.client.transport.streams import SILENCE_S, messages_of
 from exchange.errors import NotLeader
 from exchange.feeds.subscription import HistoryGone
 from exchange.rpc.translate.status import DETAILS_KEY, answer
+from tests.clock import Clock
 from tests.effort import often
 from tests.exchange.client.conftest import Venue, order_count
 from tests.exchange.client.lossy_proxy import LossyProxy
-from tests.waiting import TIMEOUT_S
+from tests.waiting import TIMEOUT_S, eventually
 
 
 class Standby:
@@ -81,16 +80,23 @@ async def serving(standby: Standby) -> AsyncIterator[str]:
     await server.stop(None)
 
 
-async def test_non_serving_nodes_are_distinguished_from_unreachable_ones() -> None:
+async def test_non_serving_nodes_are_distinguished_from_unreachable_ones(
+    loop_clock: Clock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("exchange.client.transport.route.PROBLEM_S", TIMEOUT_S)
     async with (
         serving(Standby("")) as one,
         serving(Standby("")) as other,
-        AsyncClient((one, other), member="alice", timeout=0.5) as client,
+        AsyncClient((one, other), member="alice", timeout=TIMEOUT_S) as client,
     ):
+        asking = asyncio.create_task(client.submit_order("ABC", "buy", 1, 1))
+        failed = grpc.ChannelConnectivity.TRANSIENT_FAILURE
+        await eventually(lambda: client.line.channel.get_state() is failed)
         with pytest.raises(UnavailableError, match="none is in service"):
-            await client.submit_order("ABC", "buy", 1, 1)
+            await loop_clock.fast_forward(asking, step_s=10)
 
 
+@pytest.mark.usefixtures("long_attempts")
 async def test_health_sends_commands_to_the_primary_only(venue: Venue) -> None:
     standby = Standby(venue.endpoint)
     async with (
@@ -103,6 +109,7 @@ async def test_health_sends_commands_to_the_primary_only(venue: Venue) -> None:
     assert standby.asked == 0
 
 
+@pytest.mark.usefixtures("long_attempts")
 async def test_client_follows_a_standby_redirect(venue: Venue) -> None:
     standby = Standby(venue.endpoint)
     async with serving(standby) as other, AsyncClient(other, member="alice") as client:
@@ -126,32 +133,42 @@ async def test_order_session_follows_a_standby_redirect(venue: Venue) -> None:
     assert standby.asked == 1
 
 
-async def test_redirect_to_an_unreachable_leader_is_abandoned(venue: Venue) -> None:
+async def test_redirect_to_an_unreachable_leader_is_abandoned(
+    venue: Venue, loop_clock: Clock
+) -> None:
     standby = Standby("127.0.0.1:1")  # nobody listens there
     async with (
         serving(standby) as other,
         AsyncClient(other, member="alice", timeout=TIMEOUT_S) as client,
     ):
         asking = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1.00"))
-        await standby.was_asked(2)
-        standby.leader_endpoint = venue.endpoint
+        for times, next_leader in ((1, standby.leader_endpoint), (2, venue.endpoint)):
+            await standby.was_asked(times)
+            standby.leader_endpoint = next_leader
+            await eventually(lambda: client.line.is_direct)
+            await loop_clock.advance_until(lambda at=client.line: client.line is not at)
         assert not (await asking).is_rejected
 
 
-async def test_no_leader_raises_unavailable() -> None:
+@pytest.mark.usefixtures("long_attempts")
+async def test_no_leader_raises_unavailable(loop_clock: Clock) -> None:
     standby = Standby("")
     async with (
         serving(standby) as other,
-        AsyncClient(other, member="alice", timeout=0.5) as client,
+        AsyncClient(other, member="alice", timeout=TIMEOUT_S) as client,
     ):
+        asking = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1.00"))
+        await standby.was_asked(2)
+        loop_clock.advance(TIMEOUT_S)
         with pytest.raises(UnavailableError) as refused:
-            await client.submit_order("ABC", "buy", 1, "1.00")
+            await asking
     assert refused.value.reason == "NOT_LEADER"
     assert standby.asked > 1
 
 
-async def test_calls_fail_over_from_a_hung_node(venue: Venue, alice: AsyncClient) -> None:
-    loop = asyncio.get_running_loop()
+async def test_calls_fail_over_from_a_hung_node(
+    venue: Venue, alice: AsyncClient, loop_clock: Clock
+) -> None:
     async with (
         LossyProxy(venue.endpoint) as one,
         LossyProxy(venue.endpoint) as two,
@@ -160,15 +177,17 @@ async def test_calls_fail_over_from_a_hung_node(venue: Venue, alice: AsyncClient
         for number in range(4):  # both connections are in use
             await client.submit_order("ABC", "buy", 1, "1.00", cl_ord_id=f"w{number}")
         one.freeze()
-        begun = loop.time()
+        begun = loop_clock.monotonic()
         for number in range(4):
             await client.submit_order("ABC", "buy", 1, "1.00", cl_ord_id=f"x{number}")
-        took = loop.time() - begun
+        took = loop_clock.monotonic() - begun
     assert took < 2 * ATTEMPT_S_SEVERAL
     assert await order_count(alice) == 8
 
 
-async def test_session_fails_over_from_a_hung_node(venue: Venue, alice: AsyncClient) -> None:
+async def test_session_fails_over_from_a_hung_node(
+    venue: Venue, alice: AsyncClient, loop_clock: Clock
+) -> None:
     async with (
         LossyProxy(venue.endpoint) as one,
         LossyProxy(venue.endpoint) as two,
@@ -178,17 +197,21 @@ async def test_session_fails_over_from_a_hung_node(venue: Venue, alice: AsyncCli
         await session.send([new_order("ABC", "buy", 1, "1.00", cl_ord_id="w")])
         hung = one if one.connections and _busiest(one, two) is one else two
         hung.freeze()
-        begun = asyncio.get_running_loop().time()
+        begun, line = loop_clock.monotonic(), client.line
         orders = [new_order("ABC", "buy", 1, "1.00", cl_ord_id=f"s{n}") for n in range(20)]
-        results = await session.send(orders)
-        took = asyncio.get_running_loop().time() - begun
+        sending = asyncio.create_task(session.send(orders))
+        await loop_clock.advance_until(lambda: client.line is not line or sending.done(), 0.05)
+        results = await sending
+        took = loop_clock.monotonic() - begun
         hung.thaw()
     assert took < SILENT_S + 2
     assert [r.reports[0].cl_ord_id for r in results] == [f"s{n}" for n in range(20)]
     assert await order_count(alice) == 21
 
 
-async def test_blocked_event_loop_does_not_trigger_failover(venue: Venue) -> None:
+async def test_blocked_event_loop_does_not_trigger_failover(
+    venue: Venue, loop_clock: Clock
+) -> None:
     """The end of the session would cancel its orders."""
     async with (
         AsyncClient(f"{venue.endpoint},127.0.0.1:1", member="alice") as client,
@@ -196,20 +219,21 @@ async def test_blocked_event_loop_does_not_trigger_failover(venue: Venue) -> Non
     ):
         for _ in range(often(2, thorough=3)):
             waiting = await session.post([new_order("ABC", "buy", 1, "1.00")] * 2)
-            asyncio.get_running_loop().call_soon(time.sleep, SILENT_S + 0.5)
+            asyncio.get_running_loop().call_soon(loop_clock.advance, SILENT_S + 0.5)
             assert [len(await one) for one in waiting] == [2]
     assert session.reconnects == 0
 
 
 async def test_stream_fails_over_from_a_hung_node(
-    venue: Venue, alice: AsyncClient, monkeypatch: pytest.MonkeyPatch
+    venue: Venue, alice: AsyncClient, loop_clock: Clock
 ) -> None:
     """The stream must resume even if the silence outlasts the client's call timeout."""
-    monkeypatch.setattr(streams, "SILENCE_S", 3.0)
     async with (
         LossyProxy(venue.endpoint) as one,
         LossyProxy(venue.endpoint) as two,
-        AsyncClient(f"{one.endpoint},{two.endpoint}", member="alice", timeout=2) as client,
+        AsyncClient(
+            f"{one.endpoint},{two.endpoint}", member="alice", timeout=SILENCE_S * 2 / 3
+        ) as client,
         client.executions(1) as reports,
     ):
         await alice.submit_order("ABC", "buy", 1, "1.00", cl_ord_id="w")
@@ -217,7 +241,9 @@ async def test_stream_fails_over_from_a_hung_node(
         hung = _busiest(one, two)
         hung.freeze()
         await alice.submit_order("ABC", "buy", 1, "1.00", cl_ord_id="x")
-        assert (await anext(reports)).cl_ord_id == "x"
+        reading, line = asyncio.create_task(anext(reports)), client.line
+        await loop_clock.advance_until(lambda: client.line is not line or reading.done(), 0.5)
+        assert (await reading).cl_ord_id == "x"
         hung.thaw()
 
 
@@ -323,6 +349,7 @@ async def test_resumed_stream_waits_for_lagging_node_but_future_start_seq_fails(
 
 
 @pytest.mark.parametrize("passes", range(3))
+@pytest.mark.usefixtures("loop_clock")
 async def test_connection_switch_does_not_cancel_a_waiter(passes: int) -> None:
     """Closing the old channel during the waiter's health probe must not cancel its task."""
     route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)

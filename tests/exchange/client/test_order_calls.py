@@ -20,6 +20,7 @@ from exchange.client import (
 )
 from exchange.model.enums import ExecType, OrdStatus
 from exchange.model.reject import RejectReason
+from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
@@ -33,6 +34,7 @@ async def has_member(client: AsyncClient, name: str) -> bool:
     return name in {row.name for row in await client.list_members()}
 
 
+@pytest.mark.usefixtures("long_attempts")
 async def test_an_order_is_entered_and_trades(alice: AsyncClient, bob: AsyncClient) -> None:
     resting = await alice.submit_order("ABC", "buy", 10, "101.25", cl_ord_id="a1")
     taking = await bob.submit_order("ABC", "sell", 4)
@@ -177,11 +179,11 @@ async def test_admin_command_is_retried_after_a_lost_response(
         assert (await sending).poss_dup
 
 
-async def test_stopped_exchange_raises_unavailable(venue: Venue) -> None:
+async def test_stopped_exchange_raises_unavailable(venue: Venue, loop_clock: Clock) -> None:
     await venue.stop()
-    async with AsyncClient(venue.endpoint, member="alice", timeout=0.3) as client:
+    async with AsyncClient(venue.endpoint, member="alice") as client:
         with pytest.raises(UnavailableError) as gone:
-            await client.submit_order("ABC", "buy", 1, "1")
+            await loop_clock.fast_forward(client.submit_order("ABC", "buy", 1, "1"), step_s=1)
     assert gone.value.reason == "NOT_REACHED"
 
 
@@ -197,6 +199,7 @@ async def test_a_client_outlives_a_restart(venue: Venue, alice: AsyncClient) -> 
     assert (again.poss_dup, again.order_id) == (True, first.order_id)
 
 
+@pytest.mark.usefixtures("long_attempts")
 async def test_calls_go_to_the_endpoint_that_serves(venue: Venue) -> None:
     endpoints = ["127.0.0.1:1", venue.endpoint]
     async with AsyncClient(endpoints, member="alice") as client:

@@ -272,6 +272,7 @@ async def test_in_flight_limit_rejects_orders_but_admits_cancels(alice, monkeypa
     assert (await post(session, cancel_order("o3")))[0].reports[0].canceled_qty == 1
 
 
+@pytest.mark.usefixtures("loop_clock", "long_attempts")
 async def test_a_post_beyond_the_limits_of_a_message_is_split():
     async with (
         gateway.Venue(limits=LimitsConfig(session_commands=3)) as venue,

@@ -20,6 +20,7 @@ from exchange.client.api_number import number as api_number
 from exchange.client.messages import ExecutionReport, MassCancelReport
 from exchange.client.transport import endpoints
 from exchange.model.enums import Phase
+from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
 from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
@@ -153,11 +154,13 @@ async def test_a_sequence_number_of_the_future_is_refused(alice: AsyncClient) ->
     assert 0 < refused.value.newest_seq < 1_000_000
 
 
-async def test_stream_raises_unavailable_when_the_node_is_down(venue: Venue) -> None:
+async def test_stream_raises_unavailable_when_the_node_is_down(
+    venue: Venue, loop_clock: Clock
+) -> None:
     await venue.stop()
-    async with AsyncClient(venue.endpoint, member="alice", timeout=0.3) as client:
+    async with AsyncClient(venue.endpoint, member="alice") as client:
         with pytest.raises(UnavailableError):
-            await anext(client.executions())
+            await loop_clock.fast_forward(anext(client.executions()), step_s=1)
 
 
 async def test_trade_stream_starts_at_the_requested_seq(
