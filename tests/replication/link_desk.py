@@ -121,5 +121,5 @@ def settings_of(
         listen=("127.0.0.1", more.pop("listen_port", 0)),
         peers={peer: ("127.0.0.1", port) for peer, port in peers.items()},
         identity=identity,
-        **{"retry_s": 0.05, **more},
+        **{"retry_s": 0.05, "greeting_s": TIMEOUT_S, **more},
     )

@@ -9,6 +9,7 @@ import pytest
 
 from replication.links.port import Links
 from replication.links.tls import TlsEndpoint
+from tests.clock import Clock
 from tests.replication.link_desk import Pki, settings_of
 from tests.replication.register_trio import ARBITER, NAMES, Trio, value
 
@@ -42,7 +43,7 @@ class Endpoints:
 
 
 @pytest.fixture
-def trio(tmp_path: Path) -> Iterator[Trio]:
+def trio(tmp_path: Path, link_clock: Clock) -> Iterator[Trio]:
     endpoints = Endpoints(Pki(tmp_path / "pki"))
     made = Trio(tmp_path, endpoints.links)
     made.start()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -24,13 +24,22 @@ from replication.register import (
 from tests.replication.register_trio import ARBITER, NAMES, Trio, value
 from tests.waiting import TIMEOUT_S
 
+Make = Callable[..., Trio]
+
 
 @pytest.fixture
-def trio(tmp_path: Path) -> Iterator[Trio]:
-    made = Trio(tmp_path)
+def make(tmp_path: Path) -> Iterator[Make]:
+    """Make a trio that is closed at the end."""
+    with contextlib.ExitStack() as stack:
+        yield lambda **options: stack.enter_context(contextlib.closing(Trio(tmp_path, **options)))
+
+
+@pytest.fixture
+def trio(make: Make) -> Trio:
+    made = make()
     made.start()
-    yield made
-    made.close()
+    made.wait(lambda: bool(made.leader()))
+    return made
 
 
 def test_a_change_is_seen_by_every_voter(trio: Trio) -> None:
@@ -83,38 +92,38 @@ def test_a_proposal_reports_its_outcome_once(trio: Trio) -> None:
     assert told == [CasOutcome.WON, CasOutcome.LOST, CasOutcome.WON]
 
 
-def test_without_a_majority_the_outcome_is_unknown(tmp_path: Path) -> None:
-    trio = Trio(tmp_path, outcome_s=0.5)
+def test_without_a_majority_the_outcome_is_unknown(make: Make) -> None:
+    trio = make(outcome_s=0.5)
     trio.start()
     trio.registers["n1"].wait_ready(10.0)
     trio.stop("n2", ARBITER)
-    began = time.monotonic()
+    began = trio.clock.monotonic()
     with pytest.raises(OutcomeUnknown, match="majority"):
-        trio.registers["n1"].compare_and_set(0, value(1))
-    assert time.monotonic() - began < 3.0
+        trio.fast_forward(trio.registers["n1"].compare_and_set, 0, value(1))
+    assert trio.clock.monotonic() - began < 3.0
     with pytest.raises(RegisterUnavailable):
-        trio.registers["n1"].read_barrier(0.2)
+        trio.fast_forward(trio.registers["n1"].read_barrier, 0.2)
     trio.wait(lambda: not trio.registers["n1"].status().healthy)
     trio.start("n2")
     held = trio.registers["n2"].wait_ready(10.0)
     assert held in (RegisterValue("c1"), value(1))  # not hashable
-    trio.close()
 
 
-def test_a_cut_off_voter_cannot_change_anything_and_catches_up(tmp_path: Path) -> None:
-    trio = Trio(tmp_path, outcome_s=0.7)
+def test_a_cut_off_voter_cannot_change_anything_and_catches_up(make: Make) -> None:
+    trio = make(outcome_s=2.0)
     trio.start()
     trio.registers["n1"].wait_ready(10.0)
     for other in ("n2", ARBITER):
         trio.network.cut("n1", other)
     with pytest.raises(OutcomeUnknown):
-        trio.registers["n1"].compare_and_set(0, value(1, primary="cut off", epoch=7))
+        trio.fast_forward(
+            trio.registers["n1"].compare_and_set, 0, value(1, primary="cut off", epoch=7)
+        )
     trio.registers["n2"].wait_ready(10.0)
     assert trio.registers["n2"].compare_and_set(0, value(1, primary="n2"))
     trio.network.heal()
     trio.wait(lambda: trio.registers["n1"].read() == value(1, primary="n2"))
     assert trio.registers["n1"].read_barrier(10.0) == value(1, primary="n2")
-    trio.close()
 
 
 def test_a_committed_value_survives_a_restart_of_all(trio: Trio) -> None:
@@ -165,7 +174,7 @@ def test_health_follows_the_majority(trio: Trio) -> None:
     assert status.leader in NAMES
     assert status.term > 0
     trio.stop("n2")
-    time.sleep(1.0)  # longer than a lease: two of three are a majority
+    trio.skip(1.0)  # longer than a lease: two of three are a majority
     assert trio.registers["n1"].status().healthy
     trio.stop(ARBITER)
     trio.wait(lambda: not trio.registers["n1"].status().healthy)
@@ -191,7 +200,7 @@ def test_a_voter_with_an_emptied_disk_elects_nobody(trio: Trio) -> None:
     (trio.folder / "n2.log").unlink()
     trio.start("n2")
     trio.wait(lambda: "it has no vote" in trio.registers["n2"].status().problem)
-    time.sleep(1.5)  # longer than any election
+    trio.skip(1.5)  # longer than any election
     assert not trio.registers["n1"].status().healthy  # it stood, and n2 gave it no vote
     trio.start(ARBITER)
     trio.wait(lambda: trio.registers["n2"].read() == value(1))
@@ -209,7 +218,7 @@ def test_a_voter_with_an_old_copy_of_its_journal_elects_nobody(trio: Trio) -> No
     (trio.folder / "n2.log").write_bytes(old)
     trio.start("n2")
     trio.wait(lambda: "an old copy" in trio.registers["n2"].status().problem)
-    time.sleep(1.5)  # longer than any election
+    trio.skip(1.5)  # longer than any election
     assert not trio.registers[ARBITER].status().healthy
     trio.start("n1")
     trio.wait(lambda: trio.registers["n2"].read() == value(3))
@@ -290,19 +299,18 @@ def test_a_damaged_journal_does_not_start(trio: Trio, tmp_path: Path) -> None:
     assert trio.registers["n2"].compare_and_set(1, value(2))
 
 
-def test_a_journal_of_another_generation_does_not_start(tmp_path: Path) -> None:
+def test_a_journal_of_another_generation_does_not_start(tmp_path: Path, make: Make) -> None:
     RaftJournal(DiskFile(tmp_path / "n1.log"), cluster=bytes(16), node="n1")._destroy()
-    trio = Trio(tmp_path)
+    trio = make()
     with pytest.raises(JournalRefused, match="another cluster or generation"):
         trio.start("n1")
-    trio.close()
 
 
 def test_a_full_register_refuses_changes_and_says_so(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    make: Make, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(raft_journal, "ENTRIES_MAX", 8)
-    trio = Trio(tmp_path, outcome_s=0.5)
+    trio = make(outcome_s=2.0)
     trio.start()
     held = trio.registers["n1"].wait_ready(10.0)
     for _ in range(4):
@@ -311,16 +319,19 @@ def test_a_full_register_refuses_changes_and_says_so(
     trio.wait(lambda: "nearly full" in trio.registers["n1"].status().problem)
     while "is full" not in trio.registers["n1"].status().problem:
         with contextlib.suppress(OutcomeUnknown):
-            trio.registers["n1"].compare_and_set(held.version, value(held.version + 1))
+            trio.fast_forward(
+                trio.registers["n1"].compare_and_set, held.version, value(held.version + 1)
+            )
         held = trio.registers["n1"].read()
     with pytest.raises(OutcomeUnknown, match="no change is possible"):
-        trio.registers["n1"].compare_and_set(held.version, value(held.version + 1))
+        trio.fast_forward(
+            trio.registers["n1"].compare_and_set, held.version, value(held.version + 1)
+        )
     trio.wait(lambda: trio.registers["n2"].read() == held)
-    trio.close()
 
 
-def test_close_is_idempotent_and_answers_pending_proposals(tmp_path: Path) -> None:
-    trio = Trio(tmp_path)
+def test_close_is_idempotent_and_answers_pending_proposals(make: Make) -> None:
+    trio = make()
     trio.start("n1")
     register: RaftRegister = trio.registers["n1"]
     told: list[CasOutcome] = []
@@ -329,4 +340,3 @@ def test_close_is_idempotent_and_answers_pending_proposals(tmp_path: Path) -> No
     assert told == [CasOutcome.UNKNOWN]
     register.propose(0, value(1), told.append)
     assert len(told) == 2
-    trio.close()

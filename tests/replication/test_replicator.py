@@ -14,6 +14,7 @@ import pytest
 
 from replication import published_log, replicator
 from replication.protocol.effects import CompareAndSet
+from replication.protocol.remote_copy import PROMOTE_SILENCE
 from replication.register import OutcomeUnknown, RegisterValue
 from storage.errors import DiskFaultError
 from storage.segment import read_segment
@@ -309,6 +310,7 @@ def test_dr_is_promoted_by_hand_only_and_begins_a_generation(cluster: LogCluster
     assert text.startswith("n1 is alive")
     cluster.stop("n1")
     cluster.stop("n2")
+    cluster.clock.advance(PROMOTE_SILENCE / 1e9)
     until(lambda: not dr1.log.why_not_promoted(), "the primary to be silent for long")
     done, text = dr1.log.promote_dr().result(TIMEOUT_S)
     assert done, text

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import select
 import socket
 import ssl
 import threading
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -24,10 +24,12 @@ from replication.links.frames import (
 )
 from replication.links.identity import LinkIdentity
 from replication.links.port import LinkError
+from tests.clock import Clock
 from tests.replication.link_desk import Node, Pki, settings_of
-from tests.waiting import TIMEOUT_S
+from tests.waiting import TIMEOUT_S, until
 
 Make = Callable[..., Node]
+SILENCE_S = 100.0
 
 
 @pytest.fixture(scope="module")
@@ -36,7 +38,7 @@ def pki(tmp_path_factory: pytest.TempPathFactory) -> Pki:
 
 
 @pytest.fixture
-def make() -> Iterator[Make]:
+def make(link_clock: Clock) -> Iterator[Make]:
     """Make nodes that are stopped at the end."""
     nodes: list[Node] = []
 
@@ -82,7 +84,7 @@ def test_send_on_a_corrupted_connection_returns_false(
 
     def close_later(why: str) -> None:
         closing.set()
-        gate.wait(10)
+        gate.wait(TIMEOUT_S)
         close(why)
 
     monkeypatch.setattr(channel, "close", close_later)
@@ -110,7 +112,7 @@ def test_a_dialer_without_a_certificate_is_not_greeted(make: Make, pki: Pki) -> 
     context = ssl.create_default_context(cafile=str(pki.folder / "ca.pem"))
     context.check_hostname = False
     answer = b"nothing yet"
-    raw = socket.create_connection(("127.0.0.1", n2.endpoint.port), timeout=5)
+    raw = socket.create_connection(("127.0.0.1", n2.endpoint.port), timeout=TIMEOUT_S)
     with contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(raw) as tls:
         tls.sendall(hello_frame())
         answer = tls.recv(100)
@@ -204,7 +206,7 @@ def test_a_connection_of_the_same_process_replaces_the_old_one(make: Make, pki: 
 
 def dial(node: Node, **more: Any) -> tuple[socket.socket, bytes]:
     """Connect by hand and greet; plain links only."""
-    sock = socket.create_connection(("127.0.0.1", node.endpoint.port), timeout=5)
+    sock = socket.create_connection(("127.0.0.1", node.endpoint.port), timeout=TIMEOUT_S)
     sock.sendall(hello_frame(**more))
     return sock, sock.recv(4096)
 
@@ -232,8 +234,8 @@ def test_a_malformed_frame_closes_the_connection(make: Make, sent: bytes, part: 
 
 @pytest.mark.parametrize("sent", [b"\x00" * 50, b"garbage of a stranger", b""])
 def test_garbage_in_the_greeting_is_closed_unanswered(make: Make, pki: Pki, sent: bytes) -> None:
-    n2 = make("n2", {"n1": 1}, pki.identity("n2"), greeting_s=0.3)
-    with socket.create_connection(("127.0.0.1", n2.endpoint.port), timeout=5) as sock:
+    n2 = make("n2", {"n1": 1}, pki.identity("n2"), greeting_s=TIMEOUT_S if sent else 0.05)
+    with socket.create_connection(("127.0.0.1", n2.endpoint.port), timeout=TIMEOUT_S) as sock:
         sock.sendall(sent)
         answer = sock.recv(4096)
         assert answer == b"" or answer[0] == 21  # the end, or a TLS alert
@@ -243,7 +245,11 @@ def test_garbage_in_the_greeting_is_closed_unanswered(make: Make, pki: Pki, sent
 def test_idle_unauthenticated_clients_cannot_lock_out_a_peer(make: Make, pki: Pki) -> None:
     n2 = make("n2", {"n1": 1}, pki.identity("n2"), greeting_s=0.3)
     port = n2.endpoint.port
-    strangers = [socket.create_connection(("127.0.0.1", port), timeout=5) for _ in range(60)]
+    strangers, listener = [], n2.endpoint._listener  # noqa: SLF001
+    for _ in range(60):
+        strangers.append(socket.create_connection(("127.0.0.1", port), timeout=TIMEOUT_S))
+        # A full backlog would drop the next SYN, which the kernel resends a second later.
+        until(lambda: not select.select([listener], [], [], 0)[0])
     n1 = make("n1", {"n2": port}, pki.identity("n1"))
     n1.heard.wait(lambda: bool(n1.heard.ups()))
     for sock in strangers:
@@ -271,29 +277,43 @@ def test_a_slow_peer_costs_a_bounded_queue(make: Make, pki: Pki) -> None:
     assert n1.heard.downs() == []
 
 
-def test_a_peer_that_is_slow_in_its_handler_is_not_taken_for_dead(make: Make, pki: Pki) -> None:
-    n1, n2 = pair(make, pki, silence_s=0.3, ping_s=0.05)
+def outlast_the_silence_timeout(clock: Clock, n1: Node, n2: Node) -> None:
+    """Pass four timeouts, in steps too short for a ticker to take them for a pause."""
+
+    def has_ticked(node: Node, peer: str, since_ns: int) -> bool:
+        return bool(node.heard.downs()) or node.links.peers()[peer].last_received_ns > since_ns
+
+    for _ in range(16):
+        clock.advance(SILENCE_S / 4)
+        now_ns = clock.monotonic_ns()
+        until(lambda at=now_ns: has_ticked(n1, "n2", at) and has_ticked(n2, "n1", at))
+
+
+def test_a_peer_that_is_slow_in_its_handler_is_not_taken_for_dead(
+    make: Make, pki: Pki, link_clock: Clock
+) -> None:
+    n1, n2 = pair(make, pki, silence_s=SILENCE_S, ping_s=0.005)
     n2.heard.gate.clear()
     assert n1.links.send("n2", b"x")
-    time.sleep(1.0)  # the rule is about time that passes
+    outlast_the_silence_timeout(link_clock, n1, n2)
     n2.heard.gate.set()
     n2.heard.wait(lambda: n2.heard.frames() == [b"x"])
     assert n1.heard.downs() == n2.heard.downs() == []
 
 
-def test_a_half_open_connection_is_found_by_its_silence(make: Make) -> None:
+def test_a_half_open_connection_is_found_by_its_silence(make: Make, link_clock: Clock) -> None:
     n2 = make("n2", {"n1": 1}, None, silence_s=0.3, ping_s=0.05)
-    began = time.monotonic()
+    began = link_clock.monotonic()
     sock, _ = dial(n2)  # and says nothing more, as after the power of its machine is lost
     n2.heard.wait(lambda: bool(n2.heard.downs()))
     assert n2.heard.downs() == ["nothing heard for 0.3 s"]
-    assert 0.2 < time.monotonic() - began < 2.0
+    assert 0.2 < link_clock.monotonic() - began < 2.0
     sock.close()
 
 
-def test_an_idle_link_stays_up(make: Make, pki: Pki) -> None:
-    n1, n2 = pair(make, pki, silence_s=0.3, ping_s=0.05)
-    time.sleep(1.0)  # the rule is about time that passes
+def test_an_idle_link_stays_up(make: Make, pki: Pki, link_clock: Clock) -> None:
+    n1, n2 = pair(make, pki, silence_s=SILENCE_S, ping_s=0.005)
+    outlast_the_silence_timeout(link_clock, n1, n2)
     assert n1.heard.downs() == n2.heard.downs() == []
     assert n1.links.peers()["n2"].connected
 

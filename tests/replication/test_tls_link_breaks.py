@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from replication.links.port import LinkState
+from tests.effort import often
 from tests.replication.link_desk import Node, Pki, settings_of
-from tests.waiting import TIMEOUT_S
+from tests.waiting import TIMEOUT_S, until
 
-SECONDS = 2.0
+GENERATIONS = often(8, thorough=40)
 
 
 def frame_of(number: int, rng: random.Random) -> bytes:
@@ -23,6 +24,7 @@ def frame_of(number: int, rng: random.Random) -> bytes:
     return b"%012d" % number + bytes(size)
 
 
+@pytest.mark.usefixtures("link_clock")
 @pytest.mark.parametrize("is_plain", [False, True])
 def test_a_generation_is_gapless_whatever_breaks(tmp_path: Path, is_plain: bool) -> None:
     """Per generation: up, frames without gap or repetition, down; then the next generation."""
@@ -57,8 +59,11 @@ def test_a_generation_is_gapless_whatever_breaks(tmp_path: Path, is_plain: bool)
     ]
     for thread in threads:
         thread.start()
-    time.sleep(SECONDS)
-    stop.set()
+    try:
+        until(lambda: min(len(node.heard.ups()) for node in (n1, n2)) >= GENERATIONS)
+        until(lambda: len(n1.heard.frames() + n2.heard.frames()) > 50)
+    finally:
+        stop.set()
     for thread in threads:
         thread.join(TIMEOUT_S)
     states: list[LinkState] = [n1.links.peers()["n2"], n2.links.peers()["n1"]]
