@@ -26,6 +26,7 @@ from exchange.rpc.access.auth import (
 )
 from exchange.rpc.access.principal import NOBODY, Principal
 from exchange.rpc.access.served_certificates import read_pem
+from tests.clock import Clock
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, Venue, limit, refused
 
 MEMBER_PROOF = "of the member"
@@ -88,10 +89,11 @@ def test_open_mode_believes_the_metadata(
     ],
 )
 async def test_orders_need_a_known_member(
-    venue: Venue, metadata: Any, code: str, reason: str
+    venue: Venue, loop_clock: Clock, metadata: Any, code: str, reason: str
 ) -> None:
     got = await refused(_submit(venue, metadata))
     session = venue.orders.OrderSession(metadata=metadata)
+    await loop_clock.advance_until(session.done)  # the node waits for a first message
     on_stream = await refused(session)
 
     assert (got.code, got.reason) == (grpc.StatusCode[code], reason)

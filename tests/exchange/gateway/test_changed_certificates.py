@@ -15,7 +15,7 @@ from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as orders
 from exchange.config import watched_files
 from tests.exchange.gateway.credential_desk import CredentialDesk
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 def _copy(source: Path, target: Path, *names: str) -> None:
@@ -116,7 +116,7 @@ async def test_the_authority_of_the_clients_is_changed_without_a_restart(tmp_pat
         async def is_let_in(folder: Path) -> bool:
             desk.speak_as("m1", folder)
             try:
-                await desk.venue.orders.ListOrders(orders.ListOrdersRequest(), timeout=5)
+                await desk.venue.orders.ListOrders(orders.ListOrdersRequest(), timeout=TIMEOUT_S)
             except aio.AioRpcError:
                 return False
             return True

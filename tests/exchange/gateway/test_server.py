@@ -24,6 +24,7 @@ from exchange.config.node_config import LimitsConfig, NodeConfig
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.gateway.server import GatewayServer
 from exchange.node.cluster.arbiter_core import ArbiterCore
+from tests.clock import Clock
 from tests.exchange.gateway.venue import M1, Venue, limit, refused
 from tests.waiting import eventually
 
@@ -146,11 +147,12 @@ async def test_calls_are_counted_by_method_and_code(venue: Venue) -> None:
 
 
 async def test_call_over_the_servers_deadline_is_told_that_its_outcome_is_unknown(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, loop_clock: Clock
 ) -> None:
     async with Venue(limits=LimitsConfig(deadline_s_max=1)) as venue:
 
         async def never(*_: Any, **__: Any) -> None:
+            loop_clock.advance(1)
             await asyncio.Event().wait()
 
         with monkeypatch.context() as patched:

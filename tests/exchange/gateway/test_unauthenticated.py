@@ -235,6 +235,7 @@ async def test_a_call_without_a_message_ends(
         assert (await refused(call())).reason == "MALFORMED_MESSAGE"
 
 
+@pytest.mark.usefixtures("loop_clock")
 async def test_who_holds_many_streams_keeps_nobody_out(
     tokens: AuthConfig, monkeypatch: pytest.MonkeyPatch
 ) -> None:

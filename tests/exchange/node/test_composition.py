@@ -31,9 +31,10 @@ from exchange.rpc.ports import DigestResult
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DataDirectoryBusyError, ForeignDataError
 from storage.event_layout import EventBatchRecord
+from tests.clock import Clock
 from tests.node_rig import STOCK, running, send, trade
 from tests.recorder import buy, sell
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 def config(tmp_path: Path, **more: Any) -> NodeConfig:
@@ -145,7 +146,7 @@ async def test_it_serves_health_and_says_where(tmp_path: Path) -> None:
     async with aio.insecure_channel(gone) as channel:
         stub = health_pb2_grpc.HealthStub(channel)
         with pytest.raises(aio.AioRpcError) as raised:
-            await stub.Check(health_pb2.HealthCheckRequest(), timeout=5)
+            await stub.Check(health_pb2.HealthCheckRequest(), timeout=TIMEOUT_S)
         assert raised.value.code() == grpc.StatusCode.UNAVAILABLE
 
 
@@ -179,13 +180,13 @@ async def test_a_directory_of_something_else_is_refused_and_left_alone(tmp_path:
     assert [path.name for path in foreign.iterdir()] == ["thesis.txt"]
 
 
-async def test_a_node_whose_directory_is_gone_stops(tmp_path: Path) -> None:
+async def test_a_node_whose_directory_is_gone_stops(tmp_path: Path, loop_clock: Clock) -> None:
     """It took orders for hours, into deleted files."""
     faults: list[BaseException] = []
     node = Node(config(tmp_path), on_fault=faults.append)
     await node.start()
     (tmp_path / "data").rename(tmp_path / "elsewhere")
-    await eventually(lambda: bool(faults))
+    await loop_clock.advance_until(lambda: bool(faults))
     assert "it is gone" in str(faults[0])
     await node.stop()
 

@@ -18,6 +18,7 @@ from exchange.node.cluster.link_certificates import (
 )
 from exchange.rpc.access.certificate_expiry import EXPIRY_ALARM_S
 from replication.links.identity import LinkIdentity
+from tests.clock import Clock
 from tests.replication.link_desk import Node, Pki, settings_of
 
 NOW_S = 1_800_000_000.0  # 2027-01-15
@@ -93,7 +94,7 @@ class Linked:
 
 
 @pytest.fixture
-def linked(tmp_path: Path) -> Iterator[tuple[Linked, Linked]]:
+def linked(tmp_path: Path, link_clock: Clock) -> Iterator[tuple[Linked, Linked]]:
     """n1, which dials n2."""
     for name in ("old", "new"):
         pki.init(tmp_path / name, ["n1", "n2"])

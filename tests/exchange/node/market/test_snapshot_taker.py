@@ -158,6 +158,7 @@ async def test_who_asks_while_one_that_was_due_is_lost_gets_another() -> None:
     assert len(rig.snapshots) == 1
 
 
+@pytest.mark.usefixtures("loop_clock")
 async def test_stopping_abandons_what_is_being_captured() -> None:
     engine = SlowEngine()
     async with Rig(engine=engine) as rig:
