@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 import aiohttp
 from cryptography.hazmat.primitives import serialization
 
+from exchange.model.editions import NEWEST_EDITION
 from exchange.venue.apply import plan, send
 from exchange.venue.document import TEMPLATES, read_venue
 from tests.perpetual_rig import TIERS, set_index, set_terms
@@ -104,18 +105,20 @@ async def _key(rig, member, *, url="", sign=None, **options):
     return Key(session, *await rig.api_key(member, **options), sign)
 
 
-async def set_up_crypto(admin):
+async def set_up_crypto(admin, edition=NEWEST_EDITION):
     """The template's members `trader` and `dealer`, with 10 ETH for the trader."""
-    await send(await plan(admin, read_venue(TEMPLATES / "crypto.toml")))
+    source = read_venue(TEMPLATES / "crypto.toml")
+    source.venue.edition = edition
+    await send(await plan(admin, source))
     await admin.adjust_cash("trader", "trader", "ETH", "10", reason="deposit")
     await admin.open_session()
 
 
 @asynccontextmanager
-async def crypto_venue(path, **options):
+async def crypto_venue(path, *, edition=NEWEST_EDITION, **options):
     """`web_venue` with the keys `trader` and `dealer`, and `await rig.key(member)` for more."""
-    async with web_venue(path, secure=True, demo=False, **options) as rig:
-        await set_up_crypto(rig.admin)
+    async with web_venue(path, secure=True, demo=False, edition=None, **options) as rig:
+        await set_up_crypto(rig.admin, edition)
         await rig.caught_up()
         rig.key = partial(_key, rig)
         rig.trader, rig.dealer = await rig.key("trader"), await rig.key("dealer")
@@ -123,9 +126,9 @@ async def crypto_venue(path, **options):
 
 
 @asynccontextmanager
-async def futures_venue(path):
+async def futures_venue(path, **options):
     """`crypto_venue` with its keys on /fapi. ETH-PERP is marked at 3000, and pays no funding."""
-    async with crypto_venue(path) as rig:
+    async with crypto_venue(path, **options) as rig:
         rates = dict.fromkeys(("funding_cap", "basis_cap"), "0")
         rates |= {"liquidation_fee": "0.001", "price_band": "0.05"}
         await set_terms(rig.admin, ETH_PERP, tiers=TIERS, default_leverage=5, **rates)

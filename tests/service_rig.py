@@ -15,6 +15,7 @@ from cli.local.demo_setup import set_up
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
 from exchange.errors import ClientFault
+from exchange.model.editions import NEWEST_EDITION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.node.composition import Node
@@ -159,8 +160,14 @@ class Venue:
 
 
 @asynccontextmanager
-async def venue(path, *names, config=None, secure=False, demo=True, node=None, **defined):
-    """A running venue. A service's failure fails the test, unless it resets `runner.error`."""
+async def venue(
+    path, *names, config=None, secure=False, demo=True, edition=NEWEST_EDITION, node=None, **defined
+):
+    """A running venue. A service's failure fails the test, unless it resets `runner.error`.
+
+    As in `exchange up`, the edition is set after the demo, whose members therefore trade without a
+    deposit. With `edition=None` the venue names none.
+    """
     async with AsyncExitStack() as cleanup:
         rig = Venue(path, cleanup, secure)
         options = {"auth": _token_auth(path) if secure else AuthConfig(), **(node or {})}
@@ -169,6 +176,8 @@ async def venue(path, *names, config=None, secure=False, demo=True, node=None, *
         rig.admin = rig.operator()
         if demo:
             await set_up(rig.admin)
+        if edition:
+            await rig.admin.set_edition(edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig

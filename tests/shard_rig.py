@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cli.local.demo_setup import set_up
 from cli.local.ports import free_port
 from exchange.config.node_config import AuthConfig, NodeConfig
+from exchange.model.editions import NEWEST_EDITION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.rpc.access.sealed_secrets import create_key_file
@@ -81,9 +82,20 @@ class ShardedVenue(Venue):
 
 @asynccontextmanager
 async def sharded(
-    path, *names, count=2, config=None, secure=False, demo=True, node=None, **defined
+    path,
+    *names,
+    count=2,
+    config=None,
+    secure=False,
+    demo=True,
+    edition=NEWEST_EDITION,
+    node=None,
+    **defined,
 ):
-    """Shards s1, s2, ... with the demo's ABC on s1 and XYZ on s2, and any services on s1."""
+    """Shards s1, s2, ... with the demo's ABC on s1 and XYZ on s2, and any services on s1.
+
+    `edition` is as for `service_rig.venue`.
+    """
     async with AsyncExitStack() as cleanup:
         rig = ShardedVenue(path, cleanup, secure)
         for number in range(1, count + 1):
@@ -93,6 +105,8 @@ async def sharded(
         rig.start_mirror()
         if demo:
             await set_up(rig.admin)
+        if edition:
+            await rig.admin.set_edition(edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig

@@ -70,7 +70,7 @@ async def _revocations(where, rounds):
 
     path, delays = where / "access", []
     path.mkdir()
-    async with web_venue(path, "fix", secure=True) as v:
+    async with web_venue(path, "fix", secure=True, edition=None) as v:
         for number in range(rounds):
             key = await v.api_key("alice")
             socket = await (await v.http(token=":".join(key))).socket()

@@ -83,7 +83,7 @@ def routing_cost(seed, names):
 
 
 async def memory(path):
-    async with venue(path) as v:
+    async with venue(path, edition=None) as v:
         with process(
             "service", "run", "algos", "--endpoints", v.endpoint, "--data", path / "a"
         ) as service:

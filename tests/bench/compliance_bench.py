@@ -42,7 +42,7 @@ from tests.real_flow import SIDES, TICK, recording
 async def accuracy(folder, count=20, first=1000):
     from tests.exchange.services.surveillance.agents import EPISODES, alerts, play, stage
 
-    async with stage(folder) as v:
+    async with stage(folder, edition=None) as v:
         for pattern in EPISODES:
             for seed in range(first, first + count):
                 for guilty in (True, False):

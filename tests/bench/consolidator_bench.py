@@ -61,7 +61,7 @@ async def lags_ms(maker, seconds):
 
 
 async def measure(path, seconds):
-    async with venue(path) as v:
+    async with venue(path, edition=None) as v:
         maker = v.client("mm1")
         await list_books(v, maker)
         feeds = [

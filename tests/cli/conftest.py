@@ -14,6 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from cli.exctl import main as exctl_main
+from exchange.model.editions import NEWEST_EDITION
 from tests.cli.forked_exchange import forked_exchange
 from tests.tidy_source import ROOT
 
@@ -53,9 +54,9 @@ def running(data: Path) -> Iterator[Up]:
 
 
 @contextmanager
-def forked(data: Path) -> Iterator[Up]:
-    """As `running`, and much cheaper. The process does not see the test's environment."""
-    with forked_exchange(data):
+def forked(data: Path, edition: str | None = NEWEST_EDITION) -> Iterator[Up]:
+    """As `running` with an edition, and much cheaper. It does not see the test's environment."""
+    with forked_exchange(data, edition):
         yield Up(data)
 
 

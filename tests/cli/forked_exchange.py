@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 from cli.exchange import main
 from cli.local.local_exchange import read_endpoint
+from exchange.model.editions import NEWEST_EDITION
 from tests.waiting import TIMEOUT_S, until
 
 PRELOADED = [
@@ -23,13 +24,13 @@ PRELOADED = [
 
 
 @contextmanager
-def forked_exchange(data):
+def forked_exchange(data, edition=NEWEST_EDITION):
     """Serve a new directory without services, and insist on a clean stop."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(PRELOADED)
     log = data.with_suffix(".log")
     log.touch()
-    process = context.Process(target=_serve, args=(data, log))
+    process = context.Process(target=_serve, args=(data, log, edition))
     process.start()
     try:
         until(lambda: read_endpoint(data) or not process.is_alive(), log.read_text)
@@ -42,8 +43,9 @@ def forked_exchange(data):
     assert process.exitcode == 0, log.read_text()
 
 
-def _serve(data, log):
+def _serve(data, log, edition):
     with log.open("ab") as file:
         os.dup2(file.fileno(), 1)
         os.dup2(file.fileno(), 2)
-    main(["up", "--no-services", "--single", "--port", "0", "--data", str(data)], "exchange")
+    options = ["--port", "0", "--data", str(data), *(["--edition", edition] if edition else [])]
+    main(["up", "--no-services", "--single", *options], "exchange")

@@ -30,7 +30,6 @@ def test_a_coin_is_bought_by_amount_held_and_transferred(sh):
     assert "base asset SOL" in listed(sh, "SOL/OP", f"{pair} --min-order-notional 5")
     assert "5493001KJ" in sh("member add carl --lei 5493001KJTIIGC8Y1R12")
     assert "check digits" in sh("member update carl --lei 5493001KJTIIGC8Y1R13", 1)
-    sh("limits set carl carl --type cash")
     sh("cash adjust carl carl OP 100 --reason in")
     sh("order submit --member bob SOL/OP sell 10 40 --short --capacity principal")
     assert "of 5 OP" in sh("order submit --member carl SOL/OP buy 0.1 40", 1)

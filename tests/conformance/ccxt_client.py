@@ -1,6 +1,6 @@
 """Trade through unmodified ccxt.pro and check the values. Runs in the judges' environment.
 
-Usage: ccxt_client.py CLASS URL ALICE_TOKEN BOB_TOKEN
+Usage: ccxt_client.py CLASS URL ALICE_TOKEN BOB_TOKEN MARKET_ID
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ def check(actual, **expected):
     assert {name: actual[name] for name in expected} == expected, actual
 
 
-async def trade(alice, bob):
+async def trade(alice, bob, market_id):
     market = (await alice.load_markets())[PAIR]
-    check(market, id="ETH-USD", spot=True, active=True)
+    check(market, id=market_id, spot=True, active=True)
     check(market["precision"], price=0.01, amount=0.001)
     check(alice.markets["ABC/USD"], id="ABC")
     await bob.create_order(PAIR, "limit", "sell", 2, 3000.5)
@@ -59,8 +59,9 @@ async def read_market(alice):
     check((await alice.fetch_tickers())[PAIR], vwap=3000.5)
     check((await alice.fetch_bids_asks([PAIR, "ABC/USD"]))[PAIR], bidVolume=1.25, askVolume=1.5)
     check((await alice.fetch_last_prices([PAIR]))[PAIR], price=3000.5)
-    (candle,) = await alice.fetch_ohlcv(PAIR, "1m", alice.milliseconds() - 600_000)
+    candle, *later = await alice.fetch_ohlcv(PAIR, "1m", alice.milliseconds() - 600_000)
     assert candle[1:] == [3000.5] * 4 + [0.5], candle
+    assert [one[1:] for one in later] in ([], [[3000.5] * 4 + [0]]), later  # a minute may begin
     assert abs(await alice.fetch_time() - alice.milliseconds()) < 60_000
     check(await alice.fetch_status(), status="ok")
 
@@ -122,13 +123,13 @@ async def stream(alice, bob):
     check(book, bids=[[2990, 0.25]], asks=[[3000.5, 1.4]])
 
 
-async def main(name, url, alice_token, bob_token):
+async def main(name, url, alice_token, bob_token, market_id):
     async with (
         connect(name, url, alice_token) as alice,
         connect(name, url, bob_token) as bob,
         asyncio.timeout(80),
     ):
-        order = await trade(alice, bob)
+        order = await trade(alice, bob, market_id)
         await read_market(alice)
         await cancel_and_fail(alice, order)
         await stream(alice, bob)

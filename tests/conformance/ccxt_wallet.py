@@ -20,7 +20,7 @@ async def main(url, token):
     async with connect("binance", url, token) as ann, asyncio.timeout(80):
         assert "ABC/USD" in await ann.load_markets()
         check(ann.currencies["BTC"], deposit=True, withdraw=True, fee=0.1, precision=1e-8)
-        check(ann.currencies["BTC"]["info"], free="10")
+        check(ann.currencies["BTC"]["info"], free="10.00000000")
         check(await ann.fetch_deposit_address("BTC"), address="bc1-alice/ann", currency="BTC")
         check(*await ann.fetch_deposits("BTC"), amount=10, status="ok", txid="a", type="deposit")
         made, again = [

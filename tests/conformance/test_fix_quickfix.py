@@ -131,8 +131,7 @@ def next_day(path):
 
 @pytest.mark.covers("libquickfix-dev")
 async def test_every_dialogue_in_each_version(client, tmp_path):
-    config = {"fix": {"fill_details": True, "routing_ids": True}}
-    async with venue(tmp_path, "fix", "algos", "orders", "marketdata", config=config) as v:
+    async with venue(tmp_path, "fix", "algos", "orders", "marketdata") as v:
         port = v.endpoints["fix"].split(":")[1]
         async with quickfix(client, tmp_path, port, await v.api_key("alice")) as (*later, oldest):
             for fix in later:

@@ -76,11 +76,12 @@ async def test_outside_clients_read_a_session(tmp_path):
 
         await v.client("bob").submit_order("ABC", "sell", 4, "100")
         orders = enter("a"), replace("a", "b", 20, 99_5000), modify("b", "B", 15), cancel("b")
-        live = await session(1, 6, *(x[3:].hex() for x in (*orders, enter("c", stock="NONE"))))
+        live = await session(1, 7, *(x[3:].hex() for x in (*orders, enter("c", stock="NONE"))))
         await v.admin.correct_trade(1, "error", qty=3)
         await v.admin.bust_trade(1, "error")
-        assert (await session(3, 6))[:4] == live[2:]
+        assert (await session(4, 6))[:4] == live[3:]
     assert set(decoded_by_tshark(packets, tmp_path / "ouch.pcap")) == {
+        "System Event",
         "Enter Order a ABC 10 1000000",
         "Accepted a ABC 10 1000000",
         "Executed a 4 1000000 1",

@@ -128,7 +128,7 @@ async def test_orders_are_routed_through_ccxt(tmp_path):
 
 @pytest.mark.conformance
 async def test_an_away_fill_is_a_valid_transaction_report(tmp_path):
-    config = {"reporting": {"venue_lei": BOB}}
+    config = {"reporting": {"venue_lei": BOB, "profile": "basic"}}
     async with routing(tmp_path, "history", "reporting", config=config) as (v, _, alice):
         await v.admin.set_member_lei("alice", ALICE)
         await v.admin.update_instrument(Instrument(symbol="ABC", isin="US0378331005"), ["isin"])

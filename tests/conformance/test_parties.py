@@ -119,6 +119,7 @@ async def test_transactions_are_refused_until_they_pass_the_content_rules(tmp_pa
             await exctl(v, "member", "update", member, "--lei", lei)
         await desk.bond(january(31))
         await v.admin.create_account("alice", "ivy")
+        await v.admin.adjust_cash("alice", "ivy", "USD", "10000", reason="wire")
         await desk.client("bob").submit_order(
             "BND", "sell", 9, "99.5", flags=OrderFlag.PRINCIPAL, terms=Terms(display=7)
         )

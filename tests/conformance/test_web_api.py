@@ -10,6 +10,7 @@ import pytest
 
 from exchange.client import instrument
 from exchange.client.messages import AccountLimits, FeeSchedule
+from exchange.model.editions import NEWEST_EDITION
 from tests.conformance.isolation import run_isolated
 from tests.conformance.judges import judge_python, program
 from tests.web_rig import web_venue
@@ -37,11 +38,15 @@ async def run(*command, cwd):
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param("binance", marks=pytest.mark.covers("ccxt")), "binanceus"]
+    ("name", "edition", "market_id"),
+    [
+        pytest.param("binance", NEWEST_EDITION, "ETHUSD", marks=pytest.mark.covers("ccxt")),
+        ("binanceus", "0.3", "ETH-USD"),
+    ],
 )
-async def test_ccxt_trades_with_only_its_urls_changed(tmp_path, name):
+async def test_ccxt_trades_with_only_its_urls_changed(tmp_path, name, edition, market_id):
     python = judge_python("ccxt", "pytest")
-    async with web_venue(tmp_path, secure=True) as rig:
+    async with web_venue(tmp_path, secure=True, edition=edition) as rig:
         steps = {"tick_size": "0.01", "lot_size": "0.001", "qty_decimals": 8}
         await rig.admin.create_instrument(
             instrument("ETH-USD", "crypto", base_asset="ETH", currency="USD", mic="XLOC", **steps)
@@ -59,7 +64,8 @@ async def test_ccxt_trades_with_only_its_urls_changed(tmp_path, name):
             tokens.append((await rig.http(member)).token)
 
         script = Path(__file__).with_name("ccxt_client.py")
-        await run_isolated(rig.url, python, "-IB", script, name, rig.url, *tokens, folder=tmp_path)
+        arguments = name, rig.url, *tokens, market_id
+        await run_isolated(rig.url, python, "-IB", script, *arguments, folder=tmp_path)
 
 
 @pytest.mark.covers("schemathesis")

@@ -296,7 +296,7 @@ async def test_the_stores_of_an_encrypted_venue_are_encrypted(tmp_path):
 
 async def test_a_market_on_older_rules_is_told_that_it_cannot_fork(tmp_path, monkeypatch):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 9)
-    async with venue(tmp_path):
+    async with venue(tmp_path, edition=None):
         pass
     offline("venue", "backup", tmp_path / "backup", "--data", tmp_path / "node")
     restore = "venue", "restore", str(tmp_path / "backup"), "--data", str(tmp_path / "new")

@@ -36,5 +36,9 @@ async def test_limits_of_an_account_that_is_not_copied_yet_follow_it(tmp_path, m
         await eventually(is_copied)
         copied = await other.risk_settings()
         assert [row.order_rate for row in copied.member_limits] == [9, 7]
-        assert [row.max_order_qty for row in copied.account_limits] == [5, 5]
+        assert [(row.account, row.max_order_qty) for row in copied.account_limits] == [
+            ("early", 0),
+            ("late", 5),
+            ("late", 5),
+        ]
         assert [row.member for row in copied.restrictions] == ["late"]

@@ -43,7 +43,7 @@ async def test_every_shard_gets_the_runaway_limits_and_counts_alone(tmp_path):
 
 async def test_a_shard_on_older_rules_refuses_new_commands_and_symbols(tmp_path, monkeypatch):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 9)
-    async with sharded(tmp_path) as venue:
+    async with sharded(tmp_path, edition=None) as venue:
         admin = venue.admin
         await (await admin.shard("s1")).upgrade_rules()
         with pytest.raises(

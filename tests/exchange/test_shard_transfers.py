@@ -100,6 +100,7 @@ async def test_funds_wait_for_a_dead_shard_and_a_late_courier_adds_nothing(tmp_p
 async def fill_book(rig):
     for member, name in (("alice", "first"), ("bob", "second"), ("alice", "third")):
         await rig.client(member).submit_order("ABC", "buy", 10, "99", cl_ord_id=name)
+    await rig.admin.require_cash_accounts(False)  # carol sells short
     await rig.admin.create_member("carol")
     await rig.client("carol").submit_order("ABC", "sell", 4, "99")
 

@@ -261,10 +261,12 @@ async def test_ouch_names_the_right_shard(tmp_path):
     async with sharded(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as rig:
         s2 = rig.shards["s2"]
         here = await Ouch.connect(await ouch_endpoint(rig.admin), "alice")
+        assert await here.next() == ("S", "S")
         here.send(enter("a", stock="XYZ", price=25_0000))
         assert await here.packet() == (b"+", f"XYZ belongs to shard s2 at {s2.endpoint}".encode())
         assert (await here.next()).reason == "S"
         there = await Ouch.connect(await ouch_endpoint(s2.admin), "alice")
+        assert await there.next() == ("S", "S")
         assert (
             shard_number((await there.ask(enter("a", stock="XYZ", price=25_0000))).reference) == 1
         )

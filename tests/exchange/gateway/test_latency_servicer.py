@@ -29,6 +29,7 @@ async def test_the_bump_survives_a_restart_and_delays_every_path(tmp_path):
         async with v.client("bob").order_session() as session:
             await session.send([new_order("ABC", "buy", 1, "99") for _ in range(2)])
         with closing(await Ouch.connect(await ouch_endpoint(v.admin), "mm1")) as ouch:
+            assert await ouch.next() == ("S", "S")
             await ouch.ask(enter("a"))
 
         members = (await api.GetFairness(pb.GetFairnessRequest())).members

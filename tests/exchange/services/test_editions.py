@@ -54,7 +54,7 @@ def test_edition_03_has_the_defaults_of_the_services_tables():
 
 
 async def test_a_sanctioned_customer_is_held_once_the_edition_is_set(tmp_path):
-    async with venue(tmp_path, "identity") as v:
+    async with venue(tmp_path, "identity", edition=None) as v:
 
         def call(rpc, **fields):
             return v.admin.call(request_for(rpc, **fields))
@@ -83,7 +83,7 @@ async def test_fix_follows_at_the_next_logon_and_explicit_settings_win(tmp_path)
     sessions = {"LAX": {"member": "alice", "strict_fields": False}}
     config = {"fix": FIX | {"fill_details": False, "sessions": sessions}}
     coin = "35=D|11={}|55=BTC-USD|{}|54=1|40=2|38=1|44=50000"
-    async with venue(tmp_path, "fix", secure=True, config=config) as v:
+    async with venue(tmp_path, "fix", secure=True, config=config, edition=None) as v:
         early = await trader(v, "EARLY")
         await early.ask(coin.format(1, "167=CS|460=5|461=ESXXXX"), "150=0")
         await early.ask(coin.format(2, "167=FUT"), "150=8")
@@ -102,7 +102,7 @@ async def test_fix_follows_at_the_next_logon_and_explicit_settings_win(tmp_path)
 
 
 async def test_the_itch_feed_restarts_only_if_its_settings_change(tmp_path):
-    async with venue(tmp_path, "itch") as v:
+    async with venue(tmp_path, "itch", edition=None) as v:
         first = v.context("itch")
         await select(v, "0.2")
         assert first.state == "running"
@@ -114,7 +114,7 @@ async def test_the_itch_feed_restarts_only_if_its_settings_change(tmp_path):
 @pytest.mark.parametrize(("day_events", "first_kind"), [(None, "S"), (False, "A")])
 async def test_ouch_follows_the_edition_unless_it_is_set(tmp_path, day_events, first_kind):
     async with venue(
-        tmp_path, node={"ouch": OuchConfig("127.0.0.1:0", day_events=day_events)}
+        tmp_path, node={"ouch": OuchConfig("127.0.0.1:0", day_events=day_events)}, edition=None
     ) as v:
         for member, kind in (("alice", "A"), ("bob", first_kind)):
             session = await Ouch.connect(await ouch_endpoint(v.admin), member)
@@ -129,12 +129,12 @@ async def test_an_upgraded_venue_keeps_one_id_for_fix_and_rest(
 ):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: rules)
     is_old = rules < 10
-    async with venue(tmp_path, secure=True) as v:
+    async with venue(tmp_path, secure=True, edition=None) as v:
         assert await edition_of(v.admin) == ("0.2" if is_old else "0.3", False)
         if is_old:
             assert await refusal(v.admin.set_edition("0.4")) == "RULES_VERSION_TOO_OLD"
         await v.admin.upgrade_rules()
-    async with web_venue(tmp_path, "fix", secure=True, config={"fix": FIX}) as v:
+    async with web_venue(tmp_path, "fix", secure=True, config={"fix": FIX}, edition=None) as v:
         assert await edition_of(v.admin) == (("0.2", True) if is_old else ("0.3", False))
         await (await trader(v)).ask("35=D|11=same|55=ABC|54=1|40=2|38=10|44=100", "150=0")
         rest = await v.http("alice")
@@ -164,7 +164,7 @@ async def test_edition_02_restores_binance_ids_and_stops(tmp_path):
 
 
 async def test_a_nodes_edition_is_only_for_a_new_venue(tmp_path):
-    async with venue(tmp_path, node={"edition": "0.4"}) as v:
+    async with venue(tmp_path, node={"edition": "0.4"}, edition=None) as v:
         assert await edition_of(v.admin) == ("0.4", True)
         assert (await v.client("bob").submit_order("ABC", "buy", 1, "99")).reports[0].reject_reason
         await select(v, "0.3")
@@ -188,7 +188,7 @@ async def test_an_unreadable_edition_turns_every_safeguard_on(tmp_path):
 
 
 async def test_a_change_of_edition_can_need_a_second_admin(tmp_path):
-    async with venue(tmp_path, secure=True, node={"edition": "0.4"}) as v:
+    async with venue(tmp_path, secure=True) as v:
         one, two = [v.client(token=await v.user_token(name, "admin")) for name in ("one", "two")]
         await v.admin.require_approval(["terms"])
         assert await refusal(one.put_record("auth.policy", "edition", b"1")) == "PERMISSION_DENIED"
@@ -200,7 +200,7 @@ async def test_a_change_of_edition_can_need_a_second_admin(tmp_path):
 
 
 async def test_every_shard_follows(tmp_path):
-    async with sharded(tmp_path) as v:
+    async with sharded(tmp_path, edition=None) as v:
         await v.admin.set_edition("0.4")
         assert await edition_of(v.admin.pinned("s2")) == ("0.4", True)
 
@@ -208,7 +208,7 @@ async def test_every_shard_follows(tmp_path):
 @pytest.mark.parametrize("module", ["node.market.host", "services.runtime.runner"])
 async def test_a_change_is_refused_while_an_older_release_runs(tmp_path, monkeypatch, module):
     monkeypatch.setattr(f"exchange.{module}.__version__", "0.3.0")
-    async with venue(tmp_path, "marketdata") as v:
+    async with venue(tmp_path, "marketdata", edition=None) as v:
         refused = await exctl(v, "edition", "set", "0.4", "--yes", code=1)
         assert "(0.3.0) would not follow edition 0.4" in refused
         assert await edition_of(v.admin) == ("0.3", False)

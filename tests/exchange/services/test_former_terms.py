@@ -59,7 +59,11 @@ async def kafka_trades(ctx):
 
 
 async def test_history_and_reports(tmp_path):
-    config = {"history": {"flush_s": 0.05}, "reporting": {"default_capacity": "DEAL"}}
+    """The basic profile needs no party data."""
+    config = {
+        "history": {"flush_s": 0.05},
+        "reporting": {"default_capacity": "DEAL", "profile": "basic"},
+    }
     async with venue(tmp_path, "history", "reporting", config=config) as v:
         for member, lei in (("alice", ALICE), ("bob", BOB)):
             await exctl(v, "member", "update", member, "--lei", lei)
@@ -168,6 +172,7 @@ async def test_an_ouch_replay_repeats_the_former_symbol(tmp_path):
     async with venue(tmp_path, node=node) as v:
         first = await Ouch.connect(await ouch_endpoint(v.admin), "alice")
         v.cleanup.callback(first.close)
+        start_of_day = await first.next()
         accepted = await first.ask(enter("a", "B", 100))
         await v.admin.rename_instrument("ABC", "NEW")
         await v.restart_node()
@@ -175,4 +180,4 @@ async def test_an_ouch_replay_repeats_the_former_symbol(tmp_path):
             await ouch_endpoint(v.admin), "alice", session=first.session, sequence=1
         )
         v.cleanup.callback(again.close)
-        assert await again.next() == accepted
+        assert await again.take(2) == [start_of_day, accepted]

@@ -32,6 +32,7 @@ async def investors(v):
     found = []
     for name in ("ann", "ben"):
         await v.admin.create_account("alice", name)
+        await v.admin.adjust_cash("alice", name, "USD", "20000", reason="deposit")
         token = await v.user_token(name, "investor", member="alice", account=name)
         found.append(v.client(token=token))
     return found
@@ -40,6 +41,7 @@ async def investors(v):
 async def test_they_use_the_same_ids_trade_together_and_see_only_their_own(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         (ann, ben), broker = await investors(v), v.client("alice")
+        await v.admin.adjust_position("alice", "ben", "ABC", 10, price="100", reason="delivery")
         independent = [row.independent for row in await v.admin.list_accounts("alice")]
         assert independent == [False, True, True]
         async with ann.executions() as live:
@@ -82,7 +84,7 @@ async def test_a_broker_can_still_withdraw_a_customers_order_in_flight(tmp_path)
 
 
 async def test_new_accounts_are_cash_accounts_where_the_venue_requires_it(tmp_path):
-    async with venue(tmp_path) as v:
+    async with venue(tmp_path, edition=None) as v:
         await v.admin.require_cash_accounts()
         await v.admin.create_member("fresh")
         await v.admin.create_account("alice", "second")

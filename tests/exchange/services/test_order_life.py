@@ -163,6 +163,7 @@ async def test_a_broker_names_the_account_and_a_cancel_must_agree(tmp_path):
         async def is_copied():
             return not await v.admin.await_copies()
 
+        await v.admin.require_cash_accounts(False)  # or each would need money on both shards
         for name, symbol, price in (("ann", "ABC", "99"), ("ben", "XYZ", "24")):
             await v.admin.create_account("alice", name)
             await v.admin.create_user(name, "investor", member="alice", account=name)
@@ -191,6 +192,7 @@ async def test_a_broker_names_the_account_and_a_cancel_must_agree(tmp_path):
 
 async def test_a_fix_cancel_never_reaches_another_sessions_or_customers_order(tmp_path):
     async with both(tmp_path, "fix") as v:
+        await v.admin.require_cash_accounts(False)  # or each would need money on both shards
         for name in ("ann", "ben"):
             await v.admin.create_account("alice", name, independent=True)
         one, two = await trader(v), await trader(v, "TWO")

@@ -277,7 +277,7 @@ async def test_a_rest_retry_after_a_move_returns_the_filled_order(tmp_path):
         retry = await alice.order("BUY", "4", "100", clientOrderId="a")
         assert (retry["orderId"], retry["status"]) == (first["orderId"], "FILLED")
         await alice.order("BUY", "3", "100")
-        assert (await trades.next())["q"] == "3"
+        assert (await trades.next())["q"] == "3.00000000"
 
 
 async def test_clearing_keeps_one_book_of_both_shards(tmp_path):

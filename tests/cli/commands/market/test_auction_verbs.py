@@ -14,12 +14,14 @@ WHY = ("--reason", "drill")
 
 @pytest.fixture
 def market(exctl: Exctl) -> Exctl:
-    """Members erin and frank, and the instrument AUC at 10."""
+    """Funded members erin and frank, and the instrument AUC at 10."""
     names = {row["name"] for row in exctl.json("member", "list")["members"]}
     for name in {"erin", "frank"} - names:
         exctl("member", "add", name)
+        exctl("cash", "adjust", name, name, "USD", "100000", *WHY)
     if "AUC" not in {row["symbol"] for row in exctl.json("instrument", "list")["instruments"]}:
         exctl("instrument", "add", "AUC", "--tick-size", "0.01", "--reference-price", "10")
+        exctl("cash", "deliver", "frank", "frank", "AUC", "1000", "--price", "10", *WHY)
     return exctl
 
 

@@ -18,6 +18,8 @@ def test_a_block_from_the_rules_to_the_trade(exctl: Exctl) -> None:
         exctl("member", "add", name)
     exctl("instrument", "add", "DRK", "--tick-size", "0.01")
     exctl("session", "open", "DRK")
+    exctl("cash", "adjust", "erin", "erin", "USD", "10000", "--reason", "wire")
+    exctl("cash", "deliver", "frank", "frank", "DRK", "205", "--price", "10", "--reason", "in")
     assert "closed" in exctl("dark", "rules", "show", "DRK").stdout
     refused = submit(exctl, "erin", "DRK", "buy", "500", "--dark", code=1)
     assert refused[0]["reject_reason"] == "REJECT_REASON_DARK_BOOK_NOT_OPEN"

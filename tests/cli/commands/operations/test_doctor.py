@@ -21,7 +21,7 @@ async def serious(v, *options):
 
 
 async def test_each_fix_removes_its_finding(tmp_path):
-    async with venue(tmp_path) as v:
+    async with venue(tmp_path, edition=None) as v:
         await exctl(v, "limits", "set", "bob", "bob", "--retail")
         found, stay = await serious(v), {"authentication", "tls"}
         assert found.keys() - stay == {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.client import instrument
-from tests.ouch_rig import cancel, enter, frame, modify, replace
+from tests.ouch_rig import cancel, decode, enter, frame, modify, replace
 
 APPLIED, REJECTED, HARMLESS = "applied", "rejected", "harmless"
 LAYOUTS = {
@@ -72,8 +72,9 @@ def test_every_field_has_a_case():
 
 
 async def test_no_field_is_ignored(start):
-    v = await start(strict=True, cancel_on_disconnect=False)
+    v = await start(cancel_on_disconnect=False)
     await v.admin.create_account("alice", "desk")
+    await v.admin.adjust_position("alice", "desk", "ABC", 10, price="99", reason="delivery")
     alice = await v.ouch("alice")
     alice.reads_on = True
     for number, (kind, field, value, verdict) in enumerate(CASES):
@@ -96,12 +97,12 @@ async def test_no_field_is_ignored(start):
             assert await alice.ask(cancel(token)) == ("C", token, 10, "U"), case
     assert "cannot change the display" in "".join(alice.debug)
     again = await v.ouch("alice", session=alice.session)
-    await again.take(len(alice.received))
+    await again.take(len(alice.received) - 1)
     assert again.received == alice.received
 
 
 async def test_a_replace_is_checked_against_its_own_order(start):
-    v = await start(strict=True, cancel_on_disconnect=False)
+    v = await start(cancel_on_disconnect=False)
     listed = instrument("LOT", "equity", currency="USD", mic="XLCK", tick_size="0.01", lot_size=10)
     await v.admin.create_instrument(listed)
     await v.admin.open_session("LOT")
@@ -121,21 +122,21 @@ async def test_a_replace_is_checked_against_its_own_order(start):
 
     again = await v.ouch("alice", session=alice.session)
     again.reads_on = True
-    await again.take(len(alice.received))
+    await again.take(len(alice.received) - 1)
     await again.ask(enter("shown"))
     assert await again.ask(replace("d2", "d3", 8, 99_0000)) == ("J", "d3", "D")
 
 
 @pytest.mark.parametrize("codec", ["auto", "python"])
 async def test_day_events_are_numbered_alike_live_and_in_a_replay(start, codec):
-    v = await start(node={"codec": codec}, day_events=True, cancel_on_disconnect=False)
+    v = await start(node={"codec": codec}, cancel_on_disconnect=False)
     alice, idle = await v.ouch("alice"), await v.ouch("bob")
     day = [("S", "E"), ("S", "S")]
-    assert await alice.next() == ("S", "S")
+    assert decode(alice.received[0]) == ("S", "S")
     await alice.ask(enter("a"))
     await v.admin.close_session()
     assert await alice.take(3) == [("C", "a", 10, "T"), *day]
-    assert (await idle.take(3))[1:] == day
+    assert await idle.take(2) == day
     idle.send(frame(b"", b"O"))
     await idle.farewell()
     await v.admin.open_session()
@@ -144,7 +145,7 @@ async def test_day_events_are_numbered_alike_live_and_in_a_replay(start, codec):
 
     await v.restart_node()
     again = await v.ouch("alice", session=alice.session)
-    await again.take(len(alice.received))
+    await again.take(len(alice.received) - 1)
     assert again.received == alice.received
     assert await (await v.ouch("bob", session=idle.session, sequence=4)).take(2) == day
     assert (await v.ouch("bob", sequence=0)).sequence == 2

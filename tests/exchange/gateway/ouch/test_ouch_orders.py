@@ -13,6 +13,7 @@ from exchange.engine.build import BUILT_ENGINES
 from exchange.errors import Overloaded
 from exchange.feeds import soupbintcp
 from exchange.gateway.ouch import connection, open_orders, stream
+from exchange.model.editions import NEWEST_EDITION
 from exchange.model.event import Accepted
 from exchange.node.market.member_rates import MemberRates
 from replication.local_log import LocalLog
@@ -22,10 +23,12 @@ from tests.waiting import eventually
 LOGOUT = frame(b"", b"O")
 
 
-@pytest.mark.parametrize("codec", ["auto", "python"])
-async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec):
-    v = await start(node={"codec": codec}, cancel_on_disconnect=False)
+@pytest.mark.parametrize(("codec", "edition"), [("auto", "0.3"), ("python", NEWEST_EDITION)])
+async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec, edition):
+    """Under edition 0.3 no Start of Day takes the first sequence number."""
+    v = await start(node={"codec": codec}, edition=edition, cancel_on_disconnect=False)
     alice, bob = await v.ouch("alice"), await v.ouch("bob")
+    day_events = len(alice.received)
     accepted = await alice.ask(enter("a 1", "B", 100))
     assert accepted == ("A", "a 1", "B", 100, "ABC", 100_0000, 99_998, "", "Y", 1, *"PN", 0, *"NL")
     assert (await bob.ask(enter("a 1", "T", 30, 0x7FFF_FFFF, tif=0, min_qty=5))).min_qty == 5
@@ -43,12 +46,15 @@ async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec)
     await v.restart_node()
     assert await alice.farewell() == "the node is stopping"
     await v.client("bob").submit_order("ABC", "sell", 5, "99.50")
-    again = await v.ouch("alice", session=alice.session, sequence=3)
+    again = await v.ouch("alice", session=alice.session, sequence=3 + day_events)
     assert (await again.take(7))[-1] == ("E", "a2", 5, 99_5000, "A", 2)
-    assert (again.sequence, again.received[:6]) == (3, alice.received[2:])
+    assert (again.sequence, again.received[:6]) == (
+        3 + day_events,
+        alice.received[2 + day_events :],
+    )
     latest = await v.ouch("alice", sequence=0)
     assert "another connection" in await again.farewell()
-    assert latest.sequence == 10
+    assert latest.sequence == 10 + day_events
     ignored = enter("a 1", "B", 100), enter("a2", "B", 1), cancel("none")
     assert await latest.ask(*ignored, cancel("a2")) == ("C", "a2", 35, "U")
 
@@ -76,16 +82,18 @@ async def test_rejections_timeouts_and_new_instruments(start):
     assert await alice.next() == ("C", "brief", 10, "T")
 
 
-async def test_a_lost_or_silent_connection_cancels_its_orders_only(start, monkeypatch):
+async def test_a_lost_or_silent_connection_cancels_its_orders_only(start, loop_clock):
     v = await start()
     await v.client("alice").submit_order("ABC", "buy", 7, "99")
     alice = await v.ouch("alice")
     await alice.ask(enter("a"))
     alice.close()
-    again = await v.ouch("alice", sequence=2)
+    again = await v.ouch("alice", sequence=3)
     assert await again.next() == ("C", "a", 10, "Z")
     await again.ask(enter("b"))
-    monkeypatch.setattr(soupbintcp, "SILENCE_S", 0.1)
+    for seconds in (connection.TICK_S, soupbintcp.SILENCE_S):  # the first tick notes the order
+        loop_clock.advance(seconds)
+        await asyncio.sleep(0.001)
     await eventually(lambda: v.node.core.statistics.open_orders == 1)
     assert [level.qty for level in (await v.admin.order_book("ABC")).bids] == [7]
 
@@ -122,11 +130,11 @@ async def test_a_burst_is_throttled_in_order_and_replays_from_any_number(start, 
     alice = await v.ouch("alice")
     alice.send(*(enter(str(n), tif=0) for n in range(1000)))
     assert [one.token for one in (await alice.take(2000))[::2]] == list(map(str, range(1000)))
-    for number in (1, 513, 1026, 2000):
+    for number in (1, 513, 1026, 2001):
         again = await v.ouch("alice", sequence=number)
-        await again.take(2001 - number)
+        await again.take(2002 - number - len(again.received))
         assert again.received == alice.received[number - 1 :]
-    assert (await v.ouch("alice", sequence=2002)).rejected == "S"
+    assert (await v.ouch("alice", sequence=2003)).rejected == "S"
     assert (await v.ouch("alice", session="OTHER")).rejected == "S"
 
 
@@ -162,7 +170,7 @@ async def test_a_new_trading_day_starts_a_session_with_what_was_missed(start):
     alice = await v.ouch("alice")
     alice.send(enter("a"), LOGOUT)
     assert await alice.farewell() == "logged out"
-    assert decode(alice.received[0]).kind == "A"
+    assert [decode(one).kind for one in alice.received] == ["S", "A"]
     await v.admin.close_session()
     again = await v.ouch("alice")
     assert again.session != alice.session
@@ -246,7 +254,7 @@ async def test_entries_of_other_interfaces_move_the_checkpoint(start, monkeypatc
         return records.decoded_or(stream.NAMESPACE, key, stream.Session, None).checkpoints[-1]
 
     await eventually(lambda: checkpoint()[1] > before)
-    again = await v.ouch("alice", sequence=2, session=alice.session)
+    again = await v.ouch("alice", sequence=3, session=alice.session)
     again.send(enter("b"))
     assert [(one.kind, one.token) for one in await again.take(2)] == [("C", "a"), ("A", "b")]
 
@@ -260,6 +268,6 @@ async def test_a_login_finds_a_reduced_order_behind_many_others(start, monkeypat
     alice.send(*(enter(str(number)) for number in range(9)))
     await alice.take(9)
     await alice.ask(cancel("8", 4))
-    again = await v.ouch("alice", sequence=11, session=alice.session)
+    again = await v.ouch("alice", sequence=12, session=alice.session)
     done = await again.ask(cancel("8"))
     assert (done.kind, done.token, done.shares) == ("C", "8", 4)

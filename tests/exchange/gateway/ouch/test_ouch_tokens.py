@@ -44,7 +44,7 @@ async def test_an_order_that_is_replaced_elsewhere_stays_in_the_login(start, cod
     assert await alice.next() == ("M", "b", "B", 3)
 
     again = await v.ouch("alice", session=alice.session)
-    await again.take(len(alice.received))
+    await again.take(len(alice.received) - 1)
     assert again.received == alice.received
     assert await again.ask(cancel("a"), cancel("b")) == ("C", "b", 3, "U")
 
@@ -58,6 +58,7 @@ async def test_an_order_that_is_replaced_elsewhere_stays_in_the_login(start, cod
 async def test_tokens_work_for_an_independent_account(start):
     v = await start()
     await v.admin.create_account("alice", "ann")
+    await v.admin.adjust_cash("alice", "ann", "USD", "2000", reason="deposit")
     await v.admin.create_user("ann", "investor", member="alice", account="ann")
     assert (await v.admin.list_accounts("alice"))[-1].independent
     alice = await v.ouch("alice")

@@ -9,6 +9,7 @@ from tests.service_rig import refusal, venue
 async def test_an_investor_is_confined_to_one_account(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         await v.admin.create_account("alice", "ivy")
+        await v.admin.adjust_cash("alice", "ivy", "USD", "1000", reason="deposit")
         ivy = v.client(token=await v.user_token("ivy", "investor", member="alice", account="ivy"))
         alice = v.client("alice")
         async with ivy.executions() as reports:

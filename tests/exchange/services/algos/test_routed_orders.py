@@ -14,6 +14,7 @@ from exchange.api.v1.clearing_service_pb2 import GetStatementRequest
 from exchange.client import instrument
 from exchange.client.away_fill import AwayFill
 from exchange.client.messages import AccountLimits, Instrument
+from exchange.model.editions import NEWEST_EDITION
 from exchange.model.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.algos.execution.costs import analyse
@@ -32,16 +33,25 @@ from tests.web_rig import web_venue
 
 
 @asynccontextmanager
-async def routing(path, *services, cash="3000.3", kind="CASH", config=None, start=venue, **limits):
+async def routing(
+    path,
+    *services,
+    cash="3000.3",
+    kind="CASH",
+    config=None,
+    start=venue,
+    edition=NEWEST_EDITION,
+    **limits,
+):
     """East offers 30 ABC at 100, for a fee of 0.30."""
     (path / "away").mkdir()
-    async with venue(path / "away") as away:
+    async with venue(path / "away", edition=edition) as away:
         await away.client("bob").submit_order("ABC", "sell", 30, "100")
         away.relay = Relay()
         address = await away.relay.start(away.cleanup, int(away.endpoint.split(":")[1]))
         entry = {"name": "east", "address": address, "member": "mm2", "fee_ppm": 100}
         config = {"algos": {"venues": [entry], "stale_ms": 30_000}, **(config or {})}
-        async with start(path, "algos", *services, config=config) as home:
+        async with start(path, "algos", *services, config=config, edition=edition) as home:
             terms = AccountLimits(account_type=f"ACCOUNT_TYPE_{kind}", **limits)
             await home.admin.set_account_limits("alice", "alice", terms)
             await home.admin.adjust_cash("alice", "alice", "USD", cash, reason="deposit")
@@ -171,7 +181,7 @@ async def test_under_rules_9_a_cash_account_still_routes_and_the_operator_is_war
     tmp_path, monkeypatch
 ):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_9)
-    async with routing(tmp_path) as (home, _, alice):
+    async with routing(tmp_path, edition=None) as (home, _, alice):
         await alice.until(await alice.submit("route", 30, limit="100"), state="filled")
 
         async def warned():

@@ -19,5 +19,5 @@ async def desk(tmp_path):
 async def old_desk(tmp_path, monkeypatch):
     """The same under rules version 9."""
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_9)
-    async with open_desk(tmp_path) as found:
+    async with open_desk(tmp_path, edition=None) as found:
         yield found

@@ -75,6 +75,7 @@ async def test_interest_is_paid_and_charged_monthly_on_settled_cash(desk):
 
 
 async def test_commissions_tiers_and_the_statement(desk):
+    await desk.admin.require_cash_accounts(False)  # the statement shows an overdraft
     await desk.admin.create_account("alice", "client")
     await desk.admin.set_fee_schedule(FeeSchedule(taker_ppm=1000))
     await desk.configure(

@@ -19,6 +19,7 @@ from tests.web_rig import web_venue
 async def test_members_and_investors_get_only_their_own_over_rest(tmp_path):
     async with open_desk(tmp_path, start=web_venue, secure=True) as desk:
         await desk.admin.create_account("alice", "client")
+        await desk.admin.adjust_cash("alice", "client", "USD", "300", reason="wire")
         await desk.trade("alice bob 10 ABC 100")
         await desk.trade("alice bob 3 ABC 100", "client")
         token = await desk.venue.user_token("ivy", "investor", member="alice", account="client")

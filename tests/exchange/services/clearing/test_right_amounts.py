@@ -91,6 +91,7 @@ async def test_the_minimum_commission_is_charged_once_an_order(desk):
         return sum(Decimal(row.commission) for row in rows if row.status != "busted")
 
     await desk.admin.create_account("alice", "client")
+    await desk.admin.adjust_cash("alice", "client", "USD", "10000", reason="wire")
     await desk.configure(commissions={"alice": {"bp": 5, "minimum": "4.95", "per": "order"}})
     await desk.client("alice").submit_order("ABC", "buy", 100, "99.40", account="client")
     for _ in range(20):

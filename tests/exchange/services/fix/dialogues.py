@@ -161,7 +161,7 @@ async def stop_that_cancels_another(fix, trade, admin):
 
 async def take_profit_orders(fix, trade, admin):
     await fix.ask("35=D|11=@a|55=@|54=1|38=1|40=J|99=95|44=94|20004=M", "150=0|40=J|99=95")
-    await fix.ask("35=G|11=@b|41=@a|55=@|54=1|38=1|40=J|99=96|44=94", "150=5|99=96|44=94")
+    await fix.ask("35=G|11=@b|41=@a|55=@|54=1|38=1|40=J|99=96|44=94|20004=M", "150=5|99=96|44=94")
     await fix.ask("35=D|11=@c|55=@|54=1|38=1|40=J|99=95|20004=I", "150=8|103=11")
     await admin.set_marks([Mark(symbol=fix.symbol, mark_price="96")], 10**10)
     await fix.expect("11=@b|" + ("150=D|58=TRIGGERED" if fix.version == FIX44 else "150=L"))

@@ -38,6 +38,8 @@ SESSIONS = {
         "echo_tags": [77, 1028, 5001],
     },
     "STRICT": {"strict_fields": True, "full_replace": True, "ignore_tags": [64]},
+    "LAX": {"strict_fields": False, "full_replace": False, "routing_ids": False},
+    "LAXCOPY": {"routing_ids": False},
     "TIMED": {"check_transact_time": True, "order_age_max_s": 100},
     "GUARDED": {"guard_resets": True},
     "TOLD": {"explain_refusals": True},
@@ -147,9 +149,9 @@ async def test_reports_reverse_the_route_and_carry_echoes_and_market_details(v):
 
 async def test_header_ids_add_no_repeated_tag_for_an_engine_without_a_dictionary(v):
     order = f"35=D|50=JOE|115=FUND|{BUY}|38=1|44=99|11="
-    copy = await trader(v, "COPY", (9406, "Y"))
-    await (await trader(v, "ALICE")).ask(order + "a", "150=0|453=")
-    await copy.expect("150=0|453=1|448=ALICE")
+    copy = await trader(v, "LAXCOPY", (9406, "Y"))
+    await (await trader(v, "LAX")).ask(order + "a", "150=0|453=")
+    await copy.expect("150=0|453=1|448=LAX")
     await (await trader(v, "HUB")).ask(order + "a", "150=0|448=JOE,FUND|452=36,13")
 
 
@@ -185,15 +187,15 @@ async def test_a_finished_option_order_keeps_its_strike_after_an_adjustment(v):
 
 
 async def test_strict_fields_and_full_replaces(v):
-    usual, strict = await trader(v, "ALICE"), await trader(v, "STRICT")
+    lax, strict = await trader(v, "LAX"), await trader(v, "STRICT")
     for number, field in enumerate(
         ("63=1", "336=NIGHT", "48=037833100|22=1", "207=XNYS", *BROKERS)
     ):
-        await usual.ask(f"{ORDER}{number}|{field}", "150=0")
+        await lax.ask(f"{ORDER}{number}|{field}", "150=0")
         answer = await strict.ask(f"{ORDER}{number}|{field}", "150=8")
         assert f"({field.partition('=')[0]})" in answer[58]
     for field in ("423=9", "192=0.10", "848=urgency=1", "1102=5", "111=2|1138=3"):
-        await usual.ask(f"{ORDER}x|{field}", "150=8")
+        await lax.ask(f"{ORDER}x|{field}", "150=8")
     await strict.ask(ORDER + "a|21=1|63=0|64=21000101|167=CS|207=XLOC|18=6|111=2|59=1", "150=0")
     replace = f"35=G|11=b|41=a|{BUY}|38=10|44=99"
     for kept, tag in (("111=2|59=1", 18), ("18=6|59=1", 111), ("18=6|111=2", 59)):
@@ -201,10 +203,10 @@ async def test_strict_fields_and_full_replaces(v):
     await strict.ask(f"{replace}|18=6|111=2|59=1", "150=5|44=99|18=6|111=2")
     await strict.ask("35=D|11=short|55=@|54=5|40=2|38=1|44=110", "150=0")
     await strict.ask("35=G|11=long|41=short|55=@|54=2|40=2|38=1|44=111", "35=9|39=0")
-    await usual.ask(f"35=G|11=y|41=0|{BUY}|38=10|44=99|2964=100", "35=9|39=0")
-    await usual.ask("35=i|117=q|537=0|296=1|302=s|295=1|299=e|55=@|132=9|134=1", "297=5")
-    usual.send("35=i|117=q|296=1|302=s|367=21000101-00:00:00|295=1|299=e|55=@|132=9|134=1")
-    answers = {(one := await usual.expect("49=LOCKSTEP"))[35]: one for _ in range(2)}
+    await lax.ask(f"35=G|11=y|41=0|{BUY}|38=10|44=99|2964=100", "35=9|39=0")
+    await lax.ask("35=i|117=q|537=0|296=1|302=s|295=1|299=e|55=@|132=9|134=1", "297=5")
+    lax.send("35=i|117=q|296=1|302=s|367=21000101-00:00:00|295=1|299=e|55=@|132=9|134=1")
+    answers = {(one := await lax.expect("49=LOCKSTEP"))[35]: one for _ in range(2)}
     assert answers["8"][126] == "21000101-00:00:00.000"
 
 

@@ -116,6 +116,7 @@ async def test_candles_of_the_recorded_flow_after_a_kill_in_mid_file(tmp_path, e
     tape = real_flow.make_tape(real_flow.read_events(real_flow.recording(), events))
     files = LocalFiles(tmp_path / "own/history")
     async with venue(tmp_path, "marketdata", demo=False) as v:
+        await v.admin.require_cash_accounts(False)  # the recording has no deposits
         await flow_replay.set_up(v.endpoint)
         for at in range(0, len(tape.commands), 200):
             await send(v.node, *(one.command() for one in tape.commands[at : at + 200]))

@@ -71,7 +71,7 @@ async def test_a_snapshot_then_a_repaired_gap(tmp_path, repair):
         await v.restart("itch")
         receiver = Deaf([Line.of(v.endpoints)])
         async with aclosing(receiver.messages()) as stream:
-            assert b"".join(one[:1] for one in await anext(stream)) == b"SRHARHRH"
+            assert b"".join(one[:1] for one in await anext(stream)) == b"SRHARHRHSS"
             for qty in (2, 3):
                 await alice.submit_order("ABC", "buy", qty, "99")
                 assert [decode(one)["shares"] for one in await anext(stream)] == [qty]
@@ -83,7 +83,7 @@ async def test_a_pruned_sequence_and_an_unknown_symbol_are_refused(tmp_path):
     async with venue(tmp_path, "itch", config=config) as v:
         await v.client("alice").submit_order("ABC", "buy", 1, "99")
         await v.caught_up()
-        with pytest.raises(FeedLost, match="has messages 5 to 5"):
+        with pytest.raises(FeedLost, match="has messages 7 to 7"):
             await anext(Receiver([Line.of(v.endpoints)], start=1).messages())
         assert "NONE is refused" in v.context("itch").alarms["format"]
 
@@ -101,6 +101,7 @@ async def test_a_default_listing_is_carried_and_what_is_missing_is_reported(tmp_
         await bob.submit_order("DEF", "sell", 1, "999999")
         alice = await Ouch.connect(await ouch_endpoint(v.admin), "alice")
         v.cleanup.callback(alice.close)
+        assert await alice.next() == ("S", "S")
         reference = (await alice.ask(enter("mine", shares=37, stock="DEF"))).reference
         await v.caught_up()
         async with aclosing(Receiver([Line.of(v.endpoints)]).messages()) as stream:

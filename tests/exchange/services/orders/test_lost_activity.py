@@ -37,6 +37,7 @@ async def test_a_fork_reopens_orders_and_lists_what_was_lost(tmp_path):
         await alice.replace_order("replaced", price="96", cl_ord_id="second")
         await v.admin.bust_trade(1, "error")
         await v.admin.create_member("gone")
+        await v.admin.adjust_cash("gone", "gone", "USD", "665", reason="deposit")
         await v.client("gone").submit_order("ABC", "buy", 7, "95", cl_ord_id="new")
         assert len(await alice.fills()) == 4
 

@@ -121,6 +121,7 @@ async def test_a_fill_is_found_after_any_number_of_quotes(tmp_path, monkeypatch,
     monkeypatch.setattr(paging, "SCAN_MAX", scanned)
     async with web_venue(tmp_path, secure=True, node={"limits": LimitsConfig(member_rate=0)}) as v:
         await v.admin.create_account("alice", "maker")
+        await v.admin.adjust_cash("alice", "maker", "USD", "1000", reason="deposit")
         alice, order_id = await v.http("alice"), (await trade(v, 3)).reports[0].order_id
         await quote(v.client("alice"), quotes // 2, "maker")
         await v.admin.close_session()
@@ -129,7 +130,7 @@ async def test_a_fill_is_found_after_any_number_of_quotes(tmp_path, monkeypatch,
 
         for query in ("", "startTime=1", f"orderId={order_id}", "fromId=0"):
             (fill,) = await signed(alice, "GET", "myTrades", f"symbol=ABC&{query}")
-            assert pick(fill, "qty orderId") == ["3", order_id]
+            assert pick(fill, "qty orderId") == ["3.00000000", order_id]
         for query in ("limit=5", "limit=5&startTime=1"):
             assert len(await signed(alice, "GET", "allOrders", f"symbol=ABC&{query}")) == 5
         executed = await v.client("alice").order_history(executed_only=True)
@@ -160,7 +161,10 @@ async def test_binance_lists_page_by_id_and_time(tmp_path):
                 (f"endTime={times[4]}&limit=2", "45"),
             ):
                 rows = await signed(alice, "GET", path, f"symbol=ABC&{query}")
-                assert "".join(row[size] for row in rows) == sizes, (path, query)
+                assert [row[size] for row in rows] == [f"{n}.00000000" for n in sizes], (
+                    path,
+                    query,
+                )
 
 
 @pytest.mark.slow
@@ -221,6 +225,7 @@ async def test_rows_have_the_symbol_and_decimals_of_their_time(tmp_path):
 async def test_investors_see_only_their_account_and_a_late_store_is_an_error(tmp_path):
     async with venue(tmp_path, "orders", secure=True) as v:
         await v.admin.create_account("alice", "ann")
+        await v.admin.adjust_cash("alice", "ann", "USD", "1000", reason="deposit")
         ann = v.client(token=await v.user_token("ann", "investor", member="alice", account="ann"))
         await trade(v, 1, cl_ord_id="firm")
         await trade(v, 2, account="ann")

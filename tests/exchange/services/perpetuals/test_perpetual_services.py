@@ -33,7 +33,7 @@ async def test_fix_and_the_order_to_trade_report(tmp_path):
         await bob.ask(f"35=H|11={fill[11]}|55=ALICE-PERP|54=1", "150=I|39=2|58=ADL")
         await v.caught_up()
         ratios = await exctl(v, "report", "order-to-trade", "--from", "-1d")
-        assert [row.split(",")[2:4] for row in ratios.splitlines()[1:]] == [["1", "1"]] * 2
+        assert [row.split(",")[3:5] for row in ratios.splitlines()[1:]] == [["1", "1"]] * 2
         await bob.ask("35=AN|710=p|1=alice", "35=AO|729=2")
         await bob.ask("35=AY|902=m|903=3|53=1|55=ALICE-PERP|1=alice", "35=AZ|905=3")
         await quiet.ask("35=AY|902=m|903=3|53=1|55=ALICE-PERP", "35=j|380=6")

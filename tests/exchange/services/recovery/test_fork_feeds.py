@@ -98,7 +98,7 @@ async def test_a_session_keeps_its_orders_and_sends_nothing_lost_again(tmp_path,
 
 async def test_without_a_fork_point_an_offline_session_is_warned(tmp_path, monkeypatch):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_9)
-    async with venue(tmp_path, "fix") as v:
+    async with venue(tmp_path, "fix", edition=None) as v:
         copy = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon(DROP_COPY)
         point, seq = v.fork_point(), v.node.core.last_seq
         await trades(v, 1, 2)

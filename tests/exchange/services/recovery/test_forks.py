@@ -102,6 +102,7 @@ async def test_the_audit_trail_keeps_and_marks_what_was_lost(tmp_path):
         await trades(v, 1, 1)
         point = v.fork_point()
         await v.admin.create_member("gone")
+        await v.admin.adjust_cash("gone", "gone", "USD", "200", reason="deposit")
         await v.client("bob").submit_order("ABC", "sell", 2, "100")
         await v.client("gone").submit_order("ABC", "buy", 2, "100")
         await v.admin.bust_trade(1, "error")
@@ -177,7 +178,7 @@ async def test_a_plain_service_starts_over_and_its_old_lease_is_void(tmp_path):
 async def test_without_a_fork_point_services_stop_until_they_are_rebuilt(tmp_path, monkeypatch):
     monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_9)
     stopping = ("history", "clearing", "audit", "surveillance")
-    async with venue(tmp_path, *stopping, "marketdata", "identity") as v:
+    async with venue(tmp_path, *stopping, "marketdata", "identity", edition=None) as v:
         await trades(v, 1, 1)
         point, seq = v.fork_point(), v.node.core.last_seq
         await trades(v, 3, 2)

@@ -1,4 +1,4 @@
-"""Reports through exctl, against figures worked out from the orders."""
+"""Reports of the basic profile through exctl, against figures worked out from the orders."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ from tests.service_rig import venue
 ALICE, BOB, CLIENT = (
     next(filter(is_lei, (f"TEST00{letter * 12}{n:02}" for n in range(2, 99)))) for letter in "ABC"
 )
+BASIC = {"profile": "basic"}
 
 
 async def test_figures_and_missing_identifiers(tmp_path):
-    async with venue(tmp_path, "history", "reporting") as v:
+    async with venue(tmp_path, "history", "reporting", config={"reporting": BASIC}) as v:
 
         async def report(*words):
             return (await exctl(v, "report", *words)).splitlines()
@@ -57,7 +58,7 @@ async def test_figures_and_missing_identifiers(tmp_path):
 
 @pytest.mark.conformance
 async def test_the_xml_is_valid_against_the_iso_schemas(tmp_path):
-    config = {"client_leis": {"alice/alice": CLIENT}, "executors": {"bob": "GB:ID1"}}
+    config = BASIC | {"client_leis": {"alice/alice": CLIENT}, "executors": {"bob": "GB:ID1"}}
     async with venue(
         tmp_path, "history", "reporting", demo=False, config={"reporting": config}
     ) as v:
@@ -68,6 +69,7 @@ async def test_the_xml_is_valid_against_the_iso_schemas(tmp_path):
             etree.XMLSchema(file=str(public_data(f"iso20022/{message}.xsd"))).assertValid(document)
             return lambda name: [one.text for one in document.iter(f"{{*}}{name}")]
 
+        await v.admin.require_cash_accounts(False)  # bob sells short
         await v.admin.create_member("alice", lei=ALICE)
         await v.admin.create_member("bob", lei=BOB)
         terms = {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "isin": "US0378331005"}

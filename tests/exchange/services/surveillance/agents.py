@@ -210,6 +210,7 @@ async def stage(path, start=venue, **options):
     ):
         async with start(path, "surveillance", "history", **options) as v:
             v.clock, v.news, v.traders, v.truth = clock, [], {}, {}
+            await v.admin.require_cash_accounts(False)  # the agents sell short without limits
             for name in MEMBERS:
                 await v.admin.create_member(name)
                 await v.admin.create_account(name, "b")

@@ -4,12 +4,19 @@ from __future__ import annotations
 
 import pytest
 
+from exchange.model.editions import NEWEST_EDITION
 from tests.web_rig import web_venue
 
 
 @pytest.fixture
-async def rig(tmp_path):
-    async with web_venue(tmp_path, secure=True) as running:
+def edition():
+    """Parametrize a test with `edition` to give `rig` another."""
+    return NEWEST_EDITION
+
+
+@pytest.fixture
+async def rig(tmp_path, edition):
+    async with web_venue(tmp_path, secure=True, edition=edition) as running:
         yield running
 
 

@@ -123,7 +123,7 @@ async def test_an_import_asks_for_the_approval_of_each_row(rig, monkeypatch):
     await admin.post("/admin/imports", body, status=502)
     assert {row.summary for row in (await rig.admin.list_approvals()).approvals} == {
         "Replace the limits of bob/bob with: credit limit 5.",
-        "Replace the limits of dora/dora with: credit limit 6.",
+        "Replace the limits of dora/dora with: account type cash, credit limit 6.",
     }
 
 

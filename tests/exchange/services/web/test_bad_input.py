@@ -62,9 +62,11 @@ async def test_a_malformed_request_is_a_problem_document(alice):
 
 async def test_no_member_sees_or_changes_anothers_data(rig, alice, bob):
     await rig.admin.create_account("alice", "private")
+    await rig.admin.adjust_cash("alice", "private", "USD", "1000", reason="deposit")
     await alice.order("BUY", 2, 99, account="private", clientOrderId="mine")
     await rig.client("mm1").submit_order("ABC", "sell", 1, "99")
     await rig.admin.create_account("alice", "savings")
+    await rig.admin.adjust_cash("alice", "savings", "USD", "1000", reason="deposit")
     token = await rig.user_token("ivy", "investor", member="alice", account="savings")
     investor = await rig.http(token=token)
 

@@ -19,6 +19,10 @@ from tests.web_rig import Http, pick
 ORDER = "symbol=BTCUSD&side=BUY&type=LIMIT&timeInForce=GTC&quantity=0.5&price=60000"
 
 
+def padded(*numbers):
+    return [f"{number}.00000000" for number in numbers]
+
+
 async def signed(client, method, path, query="", *, body="", age_ms=0, secret=None):
     key, own_secret = client.token.split(":")
     query += f"&recvWindow=60000&timestamp={int(time.time() * 1000) - age_ms}"
@@ -33,7 +37,7 @@ async def signed(client, method, path, query="", *, body="", age_ms=0, secret=No
 async def test_signatures_cover_query_and_body(alice, bob):
     placed = await signed(alice, "POST", "order", ORDER, body="newClientOrderId=a%2Fb")
 
-    assert pick(placed, "status origQty clientOrderId") == ["NEW", "0.5", "a/b"]
+    assert pick(placed, "status origQty clientOrderId") == ["NEW", "0.50000000", "a/b"]
     assert (await signed(alice, "POST", "order", ORDER, secret="wrong"))["code"] == -1022
     assert (await signed(alice, "POST", "order", ORDER, age_ms=61_000))["code"] == -1021
     assert (await signed(bob, "DELETE", "order", "symbol=BTCUSD&orderId=1"))["code"] == -2011
@@ -44,6 +48,7 @@ async def test_signatures_cover_query_and_body(alice, bob):
     assert len(await signed(alice, "GET", "openOrders")) == 1
 
 
+@pytest.mark.parametrize("edition", ["0.3"])
 async def test_without_strict_mode_an_order_that_has_traded_is_never_placed_twice(alice, bob):
     named = f"{ORDER}&newClientOrderId=kept"
 
@@ -78,8 +83,8 @@ async def test_a_listen_key_streams_until_it_is_deleted(alice, bob):
         event = (await socket.next())["data"]
         fill = event if event.get("x") == "TRADE" else fill
         kline = event["k"] if event["e"] == "kline" and event["k"]["x"] else kline
-    assert pick(fill, "S X l L Z") == ["BUY", "FILLED", "2", "100", "200"]
-    assert pick(kline, "c v V") == ["100", "2", "2"]
+    assert pick(fill, "S X l L Z") == ["BUY", "FILLED", *padded(2, 100, 200)]
+    assert pick(kline, "c v V") == padded(100, 2, 2)
     assert (await signed(bob, "DELETE", "userDataStream", f"listenKey={key}"))["code"] == -1125
     for method in ("PUT", "DELETE"):
         assert await signed(alice, method, "userDataStream", f"listenKey={key}") == {}
@@ -117,7 +122,7 @@ async def test_lists_of_all_symbols_leave_out_a_retired_one(rig, alice):
     await rig.caught_up()
 
     listed = [row["symbol"] for row in (await signed(alice, "GET", "exchangeInfo"))["symbols"]]
-    assert listed == ["ABC", "BTC-USD"]
+    assert listed == ["ABC", "BTCUSD"]
     for path in ("ticker/24hr", "ticker/bookTicker", "ticker/price"):
         assert [row["symbol"] for row in await signed(alice, "GET", path)] == listed
     socket = await alice.socket("/stream?streams=!ticker@arr")
@@ -134,9 +139,9 @@ async def test_trade_lists_follow_busts_and_corrections(rig, alice, bob):
 
     for path in ("myTrades", "historicalTrades"):
         for query, values in (
-            ("", ["100", "297", "400"]),
-            ("limit=1", ["400"]),
-            ("fromId=2&limit=1", ["297"]),
+            ("", padded(100, 297, 400)),
+            ("limit=1", padded(400)),
+            ("fromId=2&limit=1", padded(297)),
         ):
             assert [
                 row["quoteQty"] for row in await signed(alice, "GET", path, f"symbol=ABC&{query}")
@@ -146,9 +151,12 @@ async def test_trade_lists_follow_busts_and_corrections(rig, alice, bob):
 async def test_take_profit_orders_keep_their_type(alice):
     order = "symbol=BTCUSD&side=BUY&quantity=0.5&stopPrice=50000&type=TAKE_PROFIT"
 
-    for rest, kind in (("", "TAKE_PROFIT"), ("_LIMIT&price=50000", "TAKE_PROFIT_LIMIT")):
+    for rest, kind in (
+        ("", "TAKE_PROFIT"),
+        ("_LIMIT&price=50000&timeInForce=GTC", "TAKE_PROFIT_LIMIT"),
+    ):
         placed = await signed(alice, "POST", "order", order + rest)
-        assert pick(placed, "type status stopPrice") == [kind, "NEW", "50000"]
+        assert pick(placed, "type status stopPrice") == [kind, "NEW", "50000.00000000"]
 
 
 def test_the_manual_says_which_operations_are_served():

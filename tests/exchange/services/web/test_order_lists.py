@@ -21,6 +21,7 @@ async def open_orders(http):
 
 async def test_an_investor_s_bracket_is_checked_first_and_placed_once(rig, bob):
     await rig.admin.create_account("alice", "ivy", independent=True)
+    await rig.admin.adjust_cash("alice", "ivy", "USD", "5000", reason="deposit")
     token = await rig.user_token("ivy", "investor", member="alice", account="ivy")
     ivy = await rig.http(token=token)
     await bob.order("SELL", 10, 100)
@@ -52,6 +53,7 @@ async def test_an_investor_s_bracket_is_checked_first_and_placed_once(rig, bob):
 
 async def test_the_next_web_process_adds_the_exits_in_a_customer_s_account(rig, alice, monkeypatch):
     await rig.admin.create_account("alice", "client", independent=True)
+    await rig.admin.adjust_cash("alice", "client", "USD", "5000", reason="deposit")
     send = orders.send
     monkeypatch.setattr(list_placement, "ABANDONED_S", float("inf"))
 
