@@ -50,7 +50,6 @@ def typed(exctl):
         ("book ABC --depth 0.5", 2, "must be a whole number"),
         ("book ABC --timeout 30s", 0, "bid"),
         ("cash adjust alice alice UDS 1000 --reason x", 0, "UDS; did you mean USD?"),
-        ("member add newcomer", 0, "can trade any amount"),
         ("--units raw cash deliver bob bob BTC-USD 0.5 --reason x", 2, "whole number"),
     ],
 )
@@ -101,9 +100,16 @@ def test_displayed_units_in_every_command(typed, exctl, monkeypatch):
     assert typed("limits get-volumes").stdout.split()[-1] == "9"
 
 
+def test_only_a_new_member_without_limits_gets_a_warning(typed):
+    assert not typed("member add careful").stderr
+    typed("account require-cash --off")
+    warning = typed("member add newcomer").stderr
+    typed("account require-cash")
+    assert "can trade any amount" in warning
+
+
 def test_a_rejection_says_what_is_needed_and_what_is_there(typed):
     typed("member add poor")
-    typed("limits set poor poor --type cash")
     typed("cash adjust poor poor usd 1190 --reason x")
     result = typed("order submit --member poor ABC buy 12 100", 1)
     assert "order needs 1200.00 USD, 1190.00 available" in result.stderr
@@ -122,6 +128,7 @@ def test_the_python_client_takes_text_as_displayed_units(up):
 
 def test_text_stays_text(typed, up, monkeypatch):
     typed("member add texts")
+    typed("cash adjust texts texts usd 3 --reason x")
     names = ["x side=sell qty=900", "desk:100:7", "=1+1"]
     for name in names:
         typed(f"order submit --member texts ABC buy 1 1 --cl-ord-id '{name}'")

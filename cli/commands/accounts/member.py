@@ -12,6 +12,7 @@ from cli.framework.params import CODE
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
+    from exchange.client import AsyncClient
     from exchange.client.messages import Member
 
 member = noun("member", "Manage members (trading firms).")
@@ -26,20 +27,35 @@ member.add_command(import_members)
 def add(app: App, name: str, lei: str, request_id: str | None) -> None:
     """Add a member with one account of the same name.
 
-    The account has no limits until `exctl limits set`, unless `exctl account require-cash` is on.
+    It is a cash account under edition 0.4 or `exctl account require-cash`. Otherwise it has no
+    limits until `exctl limits set`.
 
     \b
     Example:
       exctl member add alice
     """
-    _show(
-        app,
-        app.run(lambda client: client.create_member(name, lei=lei, request_id=request_id)).member,
-    )
-    warn(
-        f"warning: {name} has no limits and can trade any amount; "
-        f"set some with `exctl limits set {name} {name} --type cash`"
-    )
+
+    async def create(client: AsyncClient) -> tuple[Member, bool]:
+        answer = await client.create_member(name, lei=lei, request_id=request_id)
+        return answer.member, await _requires_cash(client)
+
+    created, is_cash = app.run(create)
+    _show(app, created)
+    if not is_cash:
+        warn(
+            f"warning: {name} has no limits and can trade any amount; "
+            f"set some with `exctl limits set {name} {name} --type cash`"
+        )
+
+
+async def _requires_cash(client: AsyncClient) -> bool:
+    """False if the node is too old to say, or the caller may not read the policy."""
+    from exchange.client import ClientError
+
+    try:
+        return await client.requires_cash_accounts()
+    except ClientError:
+        return False
 
 
 @member.command("update", cls=Verb)
