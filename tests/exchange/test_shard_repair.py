@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_CASH
 from exchange.client.messages import AccountLimits
 from exchange.model.enums import Phase
 from exchange.model.shard_transfer import PARCELS
@@ -166,8 +167,11 @@ async def test_home_gets_its_lost_accounts_back_before_it_gives_out_their_ids(tm
         assert await rig.admin.await_copies() == {}
         for shard in (await rig.admin.shard_clients()).values():
             assert [row.member for row in await shard.list_accounts()][-1] == "dave"
-            (limits,) = (await shard.risk_settings()).account_limits
+            limits, *cash_only = (await shard.risk_settings()).account_limits
             assert (limits.member, limits.max_position) == ("carol", 7)
+            assert [(row.account, row.account_type) for row in cash_only] == [
+                (name, ACCOUNT_TYPE_CASH) for name in ("second", "dave")
+            ]
 
 
 async def test_shards_can_be_added_and_changed_after_home_got_a_new_cluster_id(tmp_path):

@@ -294,16 +294,25 @@ async def _take_back_limits(
     settings = await shard.risk_settings()
     for row in settings.account_limits:
         if (row.member, row.account) in names:
-            await home.set_account_limits(row.member, row.account, row)
+            await _unless_set(home.set_account_limits(row.member, row.account, row))
     for own in settings.member_limits:
         if own.member not in kept:
-            await home.set_member_limits(own.member, own)
+            await _unless_set(home.set_member_limits(own.member, own))
     for limits in await _runaway_limits(shard):
         if (limits.member and limits.member not in kept) or (
             limits.member,
             limits.account,
         ) in names:
-            await home.set_runaway_limits(limits)
+            await _unless_set(home.set_runaway_limits(limits))
+
+
+async def _unless_set(setting: Awaitable[object]) -> None:
+    """Write a setting that may be in force: a new account's default, or from an earlier attempt."""
+    try:
+        await setting
+    except ClientError as error:
+        if error.reason != "NO_CHANGE":
+            raise
 
 
 async def _runaway_limits(shard: AsyncClient) -> list[RunawayLimits]:
