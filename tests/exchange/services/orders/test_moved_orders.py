@@ -6,7 +6,7 @@ import pytest
 
 from exchange.api.v1 import common_pb2 as api
 from tests.exchange.services.test_sharded import both, take_down, trader
-from tests.exchange.services.web.test_binance import signed
+from tests.exchange.services.web.test_binance import padded, signed
 from tests.service_rig import refusal
 from tests.web_rig import _http, pick
 
@@ -31,7 +31,7 @@ async def test_a_moved_order_is_one_order_in_every_interface(tmp_path):
         assert pick(await web.get(f"/orders/{first}"), "status filledQuantity firstOrderId") == [
             *("PARTIALLY_FILLED", "5", first)
         ]
-        diff = await diffs.next(lambda event: ["25", "4"] in event["b"])
+        diff = await diffs.next(lambda event: padded(25, 4) in event["b"])
         assert (
             before < diff["u"] <= (await signed(web, "GET", "depth", "symbol=XYZ"))["lastUpdateId"]
         )
@@ -48,14 +48,14 @@ async def test_a_moved_order_is_one_order_in_every_interface(tmp_path):
             assert [x.report.last_qty for x in await alice.fills(order_id=order_id)] == [4, 3, 2]
             assert (await web.delete(f"/orders/{order_id}", status=409))["code"] == "TOO_LATE"
             found = await signed(web, "GET", "order", f"symbol=XYZ&orderId={order_id}")
-            assert pick(found, "status executedQty") == ["FILLED", "9"]
+            assert pick(found, "status executedQty") == ["FILLED", *padded(9)]
         listed = await alice.order_history(symbol="XYZ")
         assert [x.first_cl_ord_id for x in listed] == ["other", "a"]
         for path in ("myTrades", "historicalTrades"):  # the ids fall at the first move
-            sizes, from_id = "", 0
+            sizes, from_id = [], 0
             while rows := await signed(web, "GET", path, f"symbol=XYZ&limit=1&fromId={from_id}"):
-                sizes, from_id = sizes + rows[0]["qty"], rows[0]["id"] + 1
-            assert sizes == "234"
+                sizes, from_id = [*sizes, rows[0]["qty"]], rows[0]["id"] + 1
+            assert sizes == padded(2, 3, 4)
 
         fix = await trader(v)
         await fix.ask(f"35=H|37={first}|11=NONE|55=XYZ|54=1", "150=I|39=2|14=9")

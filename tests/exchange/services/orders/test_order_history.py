@@ -24,7 +24,7 @@ from exchange.services.orders.config import Config
 from exchange.services.orders.records import Record, decode, done, encode
 from exchange.services.runtime import order_history
 from exchange.services.runtime.lookups import timestamp
-from tests.exchange.services.web.test_binance import signed
+from tests.exchange.services.web.test_binance import padded, signed
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually
 from tests.web_rig import pick, web_venue
@@ -161,7 +161,7 @@ async def test_binance_lists_page_by_id_and_time(tmp_path):
                 (f"endTime={times[4]}&limit=2", "45"),
             ):
                 rows = await signed(alice, "GET", path, f"symbol=ABC&{query}")
-                assert [row[size] for row in rows] == [f"{n}.00000000" for n in sizes], (
+                assert [row[size] for row in rows] == padded(*sizes), (
                     path,
                     query,
                 )
@@ -191,7 +191,7 @@ async def test_a_filled_stop_is_found_after_the_engine_forgot_it(tmp_path, monke
 
         for name in (f"orderId={number}", "origClientOrderId=s"):
             found = await signed(alice, "GET", "order", f"symbol=ABC&{name}")
-            assert pick(found, "status executedQty stopPrice") == ["FILLED", "2", "99"]
+            assert pick(found, "status executedQty stopPrice") == ["FILLED", *padded(2, 99)]
             assert (await signed(alice, "DELETE", "order", f"symbol=ABC&{name}"))["code"] == -2011
         assert (await alice.delete(f"/orders/{number}", status=409))["code"] == "TOO_LATE"
         await v.stop("orders")
