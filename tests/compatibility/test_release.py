@@ -6,7 +6,6 @@ import gzip
 import json
 import subprocess
 import sys
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -17,7 +16,7 @@ from exchange.config.node_config import OuchConfig
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from tests.cli.conftest import Exctl, Up, exchange, own_settings  # noqa: F401
 from tests.compatibility.interfaces import breaks, describe
-from tests.compatibility.visitor import ONE_PROCESS, relocate
+from tests.compatibility.visitor import ONE_PROCESS, extract, relocate
 from tests.released_build import RELEASES
 from tests.tidy_source import ROOT
 
@@ -26,8 +25,7 @@ each_release = pytest.mark.parametrize("release", RELEASES)
 
 
 def unpack(release, name, folder):
-    with tarfile.open(HERE / release / f"{name}.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
+    extract(HERE / release / f"{name}.tar.xz", folder)
 
 
 @each_release

@@ -7,7 +7,6 @@ import json
 import os
 import pkgutil
 import re
-import tarfile
 from pathlib import Path
 
 import msgspec
@@ -18,6 +17,7 @@ from alembic.migration import MigrationContext
 
 from exchange.services.runtime.store import Store
 from tests.compatibility.interfaces import breaks
+from tests.compatibility.visitor import extract
 from tests.tidy_source import ROOT
 
 HERE = Path(__file__).parent
@@ -107,9 +107,7 @@ async def migrated(name, path, *versions, additions=0):
 def released(tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
     for release in RELEASED_STORES:
-        with tarfile.open(HERE / release / "killed.tar.xz") as archive:
-            stores = [one for one in archive if ".sqlite" in one.name]
-            archive.extractall(folder / release, stores, filter="data")
+        extract(HERE / release / "killed.tar.xz", folder / release, ".sqlite")
     return folder
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gzip
 import json
 import shutil
-import tarfile
 import time
 from pathlib import Path
 
@@ -14,7 +13,7 @@ import pytest
 from tests.cli.conftest import own_settings  # noqa: F401
 from tests.compatibility import venue_script as script
 from tests.compatibility.answers import differences, outline, stable
-from tests.compatibility.visitor import TIMEOUT_S, exchange, reopen, visit
+from tests.compatibility.visitor import TIMEOUT_S, exchange, extract, reopen, visit
 from tests.released_build import released_python
 
 RELEASE = Path(__file__).with_name("0.2.0")
@@ -94,8 +93,7 @@ def test_the_release_reads_what_this_build_wrote_before_the_rules_are_upgraded(t
         # The clearing store alone has a newer version, so the release gets its own one back.
         store = "data/services/clearing"
         shutil.rmtree(tmp_path / store)
-        with tarfile.open(RELEASE / "killed.tar.xz") as archive:
-            archive.extractall(tmp_path, [x for x in archive if store in x.name], filter="data")
+        extract(RELEASE / "killed.tar.xz", tmp_path, store)
         with visit(tmp_path, v.notes, "--single --port 0", released_python("0.2.0")) as old:
             assert running_versions(old) == {"0.2.0"}
             for words, answer in written.items():
