@@ -51,10 +51,11 @@ class KycGate:
     def __call__(self, method: MethodDescriptor, handler: Handler) -> Handler:
         """Wrap the handlers that create or enable an account, or take assets out of one."""
         effect = describe(method).rules.kyc
+        if not effect:
+            return handler
         if effect == "update":
             self._update_account = handler
         handlers: dict[str, Handler] = {
-            "": handler,
             "create": partial(self._create, handler),
             "update": self._update,
             "move": partial(self._move, handler),

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import secrets
 from copy import deepcopy
-from functools import partial
 from typing import Any
 
 from google.protobuf.descriptor import MethodDescriptor
@@ -38,23 +37,23 @@ class SubAccountLimits:
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory
         self._changing = asyncio.Lock()
+        self._wrappers = {
+            "AddRestriction": self._restrict,
+            "RemoveRestriction": self._restrict,
+            "SetAccountLimits": self._limit,
+            "SetRunawayLimits": self._limit_runaway,
+        }
 
     def __call__(self, method: MethodDescriptor, handler: Handler) -> Handler:
         """Wrap the handlers that limit an account."""
-        wrappers: dict[str, Handler] = {
-            "AddRestriction": partial(self._restrict, handler),
-            "RemoveRestriction": partial(self._restrict, handler),
-            "SetAccountLimits": partial(self._limit, handler),
-            "SetRunawayLimits": partial(self._limit_runaway, handler),
-        }
-        if method.name not in wrappers:
+        if (wrapper := self._wrappers.get(method.name)) is None:
             return handler
 
         async def handle(request: Any, call: Call) -> Any:
             if call.routing == MIRROR or not self._may_have_relatives(request):
                 return await handler(request, call)
             async with self._changing:
-                return await wrappers[method.name](request, call)
+                return await wrapper(handler, request, call)
 
         return handle
 

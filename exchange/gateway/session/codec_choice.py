@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import logging
+from functools import cache
 
 from exchange.errors import OperatorFault
 from exchange.model.built_from import OLD, is_stale
@@ -41,11 +42,17 @@ def build_codec(name: str) -> OrderCodec:
 
 
 def _native_codec() -> OrderCodec:
-    from exchange.gateway.native import _codec  # noqa: PLC0415 - built on some machines only
-    from exchange.gateway.native.codec import NativeOrderCodec  # noqa: PLC0415
+    from exchange.gateway.native.codec import NativeOrderCodec  # noqa: PLC0415 - not always built
 
-    if is_stale(getattr(_codec, "SOURCES_ID", OLD), NATIVE_SOURCES):
+    if _native_is_stale():
         raise OperatorFault(
             "the native codec was built from other sources than those here: run `make setup`"
         )
     return NativeOrderCodec()
+
+
+@cache
+def _native_is_stale() -> bool:
+    from exchange.gateway.native import _codec  # noqa: PLC0415 - not always built
+
+    return is_stale(getattr(_codec, "SOURCES_ID", OLD), NATIVE_SOURCES)

@@ -61,7 +61,8 @@ def send_mail(smtp: Smtp, path: Callable[[str], Path], mail: Mail) -> None:
     message["From"], message["To"], message["Date"] = smtp.sender, mail.to, formatdate()
     message["Message-ID"] = f"<{mail.id}.{smtp.sender}>"
     message.set_content(mail.text)
-    tls = ssl.create_default_context(cafile=path(smtp.ca_file) if smtp.ca_file else None)
+    ca_file = path(smtp.ca_file) if smtp.ca_file else None
+    tls = None if smtp.security == "none" else ssl.create_default_context(cafile=ca_file)
     password = smtp.password_file and read_secret(path(smtp.password_file))
     name = smtp.sender.partition("@")[2]
     server = (

@@ -6,6 +6,7 @@ import base64
 import hashlib
 import json
 import re
+from functools import cache
 from pathlib import Path
 
 from aiohttp import web
@@ -24,15 +25,22 @@ TYPES = {
 
 def install(app: web.Application) -> None:
     """Add a route for each file, so that no request path reaches the file system."""
+    for path, handler in _handlers().items():
+        app.router.add_get(path, handler)
+
+
+@cache
+def _handlers() -> dict[str, Handler]:
     files = {path: path.read_bytes() for path in ROOT.rglob("*") if path.is_file()}
     pages = sorted(path.stem for path in ROOT.glob("pages/*.js"))
     files[ROOT / "pages.json"] = json.dumps(pages).encode()
     index = files.pop(ROOT / "index.html")
     policy = _policy(index)
-    app.router.add_get("/", _serve(index, "text/html", policy))
+    handlers = {"/": _serve(index, "text/html", policy)}
     for path, body in files.items():
         handler = _serve(body, TYPES.get(path.suffix, "text/plain"), policy)
-        app.router.add_get(f"/console/{path.relative_to(ROOT)}", handler)
+        handlers[f"/console/{path.relative_to(ROOT)}"] = handler
+    return handlers
 
 
 def _policy(index: bytes) -> str:
