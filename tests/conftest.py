@@ -25,7 +25,7 @@ from hypothesis import HealthCheck, settings
 from tests.clock import Clock
 from tests.effort import THOROUGH, often
 
-pytest_plugins = ["tests.cpu_budget"]
+pytest_plugins = ["tests.cpu_budget", "tests.empty_stores"]
 
 OPT_IN = {
     "slow": "takes many seconds: make test-slow",
