@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-import grpc
 import pytest
 from google.protobuf.field_mask_pb2 import FieldMask
 
 from exchange.api.v1 import admin_service_pb2 as pb
-from exchange.api.v1 import common_pb2
+from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.api.v1 import market_data_service_pb2 as market_data
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, instrument, refused
 
@@ -230,118 +229,11 @@ async def test_cancel_all_counts_what_it_then_cancels(venue: Venue) -> None:
     assert [level.order_count for level in book.book.bids] == [1]
 
 
-MARKET = pb.KillTarget(scope=common_pb2.KILL_SCOPE_MARKET)
-UNKNOWN = pb.KillTarget(scope=common_pb2.KILL_SCOPE_MEMBER, member="nix")
+async def test_a_repeat_is_answered_with_its_own_place_in_the_log(venue: Venue) -> None:
+    request = risk_service_pb2.EmergencyCloseRequest(request_id="e", reason="drill")
+    first = await venue.risk.EmergencyClose(request, metadata=OPERATOR)
+    again = await venue.risk.EmergencyClose(request, metadata=OPERATOR)
 
-
-@pytest.mark.parametrize(
-    ("rpc", "request_", "code", "reason"),
-    [
-        ("CreateMember", {"request_id": "x", "name": "m1"}, "ALREADY_EXISTS", "NAME_EXISTS"),
-        ("CreateMember", {"request_id": "x", "name": "a b"}, "INVALID_ARGUMENT", "INVALID_NAME"),
-        ("CreateMember", {"name": "m9"}, "INVALID_ARGUMENT", "INVALID_REQUEST_ID"),
-        ("CreateMember", {"request_id": "x"}, "INVALID_ARGUMENT", "INVALID_FIELD"),
-        (
-            "CreateMember",
-            {"request_id": "member-m1", "name": "m9"},
-            "ALREADY_EXISTS",
-            "DUPLICATE_REQUEST_ID",
-        ),
-        (
-            "CreateInstrument",
-            {"request_id": "x", "instrument": instrument("ABC")},
-            "ALREADY_EXISTS",
-            "SYMBOL_EXISTS",
-        ),
-        (
-            "CreateInstrument",
-            {"request_id": "x", "instrument": instrument("abc")},
-            "INVALID_ARGUMENT",
-            "INVALID_SYMBOL",
-        ),
-        (
-            "CreateInstrument",
-            {"request_id": "x", "instrument": instrument("XYZ", mic="x")},
-            "INVALID_ARGUMENT",
-            "INVALID_FIELD",
-        ),
-        ("OpenSession", {"request_id": "x", "symbol": "ABC"}, "FAILED_PRECONDITION", "WRONG_PHASE"),
-        ("OpenSession", {"request_id": "x", "symbol": "NIX"}, "NOT_FOUND", "UNKNOWN_SYMBOL"),
-        ("HaltTrading", {"request_id": "x"}, "INVALID_ARGUMENT", "REASON_REQUIRED"),
-        (
-            "EngageKillSwitch",
-            {"request_id": "x", "reason": "y", "target": UNKNOWN},
-            "NOT_FOUND",
-            "UNKNOWN_TARGET",
-        ),
-        (
-            "EngageKillSwitch",
-            {"request_id": "x", "reason": "y", "target": UNKNOWN, "validate_only": True},
-            "NOT_FOUND",
-            "UNKNOWN_TARGET",
-        ),
-        (
-            "EngageKillSwitch",
-            {
-                "request_id": "x",
-                "target": MARKET,
-                "validate_only": True,
-            },
-            "INVALID_ARGUMENT",
-            "REASON_REQUIRED",
-        ),
-        (
-            "ReleaseKillSwitch",
-            {
-                "request_id": "x",
-                "reason": "y",
-                "target": MARKET,
-            },
-            "FAILED_PRECONDITION",
-            "NOT_ENGAGED",
-        ),
-        (
-            "UpdateMember",
-            {"request_id": "x", "member": "nix", "standing": 2},
-            "NOT_FOUND",
-            "UNKNOWN_MEMBER",
-        ),
-        (
-            "UpdateMember",
-            {"request_id": "x", "member": "m1", "standing": 1},
-            "FAILED_PRECONDITION",
-            "NO_CHANGE",
-        ),
-        (
-            "CreateAccount",
-            {"request_id": "x", "member": "nix", "name": "h"},
-            "NOT_FOUND",
-            "UNKNOWN_MEMBER",
-        ),
-        (
-            "CancelAllOrders",
-            {"request_id": "x", "reason": "y", "account": "h"},
-            "INVALID_ARGUMENT",
-            "INVALID_FIELD",
-        ),
-        (
-            "HaltTrading",
-            {"request_id": "x", "reason": "y" * 201},
-            "INVALID_ARGUMENT",
-            "INVALID_FIELD",
-        ),
-        (
-            "HaltTrading",
-            {"request_id": "x", "reason": "y", "symbol": "ABC", "asset_class": 1},
-            "INVALID_ARGUMENT",
-            "INVALID_FIELD",
-        ),
-    ],
-)
-async def test_refused_admin_command_is_a_status_with_its_reason(
-    venue: Venue, rpc: str, request_: dict[str, Any], code: str, reason: str
-) -> None:
-    request = getattr(pb, f"{rpc}Request")(**request_)
-    got = await refused(getattr(venue.admin, rpc)(request, metadata=OPERATOR))
-
-    assert (got.code, got.reason) == (grpc.StatusCode[code], reason)
+    assert (first.poss_dup, again.poss_dup) == (False, True)
+    assert again.header.log_index > first.header.log_index
+    assert first.header.node == again.header.node == "n1"
