@@ -208,6 +208,9 @@ class In {
     at_ += n + 1;
     return true;
   }
+  [[gnu::noinline]] bool str_apart(std::string_view& to, size_t longest, bool ascii_only, const char* field) {
+    return str(to, longest, ascii_only, field);
+  }
 
   // Skips the mark of an extension, if one follows.
   [[gnu::always_inline]] bool extension() {

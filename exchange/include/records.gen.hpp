@@ -614,7 +614,7 @@ inline bool get(In& in, SessionOpened& r) {
   r.member_id = load<uint32_t>(in.at());
   r.cancel_on_disconnect = load<uint8_t>(in.at() + 4);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   return true;
 }
 
@@ -660,9 +660,9 @@ inline bool get(In& in, SplitInstrument& r) {
   r.num = load<uint32_t>(in.at() + 4);
   r.den = load<uint32_t>(in.at() + 8);
   in.skip(12);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -903,8 +903,8 @@ struct CreateInstrument {
 inline bool get(In& in, CreateInstrument& r) {
   if (!in.need(0, "CreateInstrument")) return false;
   if (!get(in, r.instrument)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -927,8 +927,8 @@ inline bool get(In& in, UpdateInstrument& r) {
   r.mask = load<uint32_t>(in.at());
   in.skip(4);
   if (!get(in, r.instrument)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -948,7 +948,7 @@ struct CreateMember {
 }
 inline bool get_extension(In& in, CreateMember& r) {
   if (!in.need(0, "CreateMember")) return false;
-  if (!in.str(r.lei, 32, true, "lei")) return false;
+  if (!in.str_apart(r.lei, 32, true, "lei")) return false;
   return true;
 }
 
@@ -975,9 +975,9 @@ inline bool get(In& in, CreateMember& r) {
   if (!in.need(0, "CreateMember")) return false;
   if (in.inner_extension()) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("CreateMember"))) return false;
-  if (!in.str(r.name, 32, true, "name")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.name, 32, true, "name")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (in.extension()) [[unlikely]]
     return get_extension(in, r) && (r.is_extended() || in.empty_extension("CreateMember"));
   return true;
@@ -998,7 +998,7 @@ struct UpdateMember {
 }
 inline bool get_extension(In& in, UpdateMember& r) {
   if (!in.need(0, "UpdateMember")) return false;
-  if (!in.str(r.lei, 32, true, "lei")) return false;
+  if (!in.str_apart(r.lei, 32, true, "lei")) return false;
   return true;
 }
 
@@ -1016,8 +1016,8 @@ inline bool get(In& in, UpdateMember& r) {
   r.member_id = load<uint32_t>(in.at());
   r.standing = load<uint8_t>(in.at() + 4);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (in.extension()) [[unlikely]]
     return get_extension(in, r) && (r.is_extended() || in.empty_extension("UpdateMember"));
   return true;
@@ -1059,9 +1059,9 @@ inline bool get(In& in, CreateAccount& r) {
   if (!in.need(4, "CreateAccount")) return false;
   r.member_id = load<uint32_t>(in.at());
   in.skip(4);
-  if (!in.str(r.name, 32, true, "name")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.name, 32, true, "name")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (in.extension()) [[unlikely]]
     return get_extension(in, r) && (r.is_extended() || in.empty_extension("CreateAccount"));
   return true;
@@ -1101,8 +1101,8 @@ inline bool get(In& in, UpdateAccount& r) {
   r.account_id = load<uint32_t>(in.at());
   r.standing = load<uint8_t>(in.at() + 4);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (in.extension()) [[unlikely]]
     return get_extension(in, r) && (r.is_extended() || in.empty_extension("UpdateAccount"));
   return true;
@@ -1124,8 +1124,8 @@ inline bool get(In& in, OpenSession& r) {
   if (!in.need(4, "OpenSession")) return false;
   r.instrument_id = load<uint32_t>(in.at());
   in.skip(4);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1145,8 +1145,8 @@ inline bool get(In& in, CloseSession& r) {
   if (!in.need(4, "CloseSession")) return false;
   r.instrument_id = load<uint32_t>(in.at());
   in.skip(4);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1174,9 +1174,9 @@ inline bool get(In& in, Halt& r) {
   r.asset_class = load<uint8_t>(in.at() + 4);
   r.cancel = load<uint8_t>(in.at() + 5);
   in.skip(6);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1204,9 +1204,9 @@ inline bool get(In& in, Resume& r) {
   r.asset_class = load<uint8_t>(in.at() + 4);
   r.direct = load<uint8_t>(in.at() + 5);
   in.skip(6);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1231,9 +1231,9 @@ inline bool get(In& in, EngageKillSwitch& r) {
   r.scope = load<uint8_t>(in.at());
   r.target_id = load<uint32_t>(in.at() + 1);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1258,9 +1258,9 @@ inline bool get(In& in, ReleaseKillSwitch& r) {
   r.scope = load<uint8_t>(in.at());
   r.target_id = load<uint32_t>(in.at() + 1);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1291,9 +1291,9 @@ inline bool get(In& in, OperatorCancel& r) {
   r.instrument_id = load<uint32_t>(in.at() + 8);
   r.side = load<uint8_t>(in.at() + 12);
   in.skip(13);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1316,8 +1316,8 @@ inline bool get(In& in, SetPhase& r) {
   r.instrument_id = load<uint32_t>(in.at());
   r.phase = load<uint8_t>(in.at() + 4);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1402,8 +1402,8 @@ struct SetTradingRules {
 inline bool get(In& in, SetTradingRules& r) {
   if (!in.need(0, "SetTradingRules")) return false;
   if (!get(in, r.rules)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1457,8 +1457,8 @@ inline bool get(In& in, SetSchedule& r) {
     for (auto& each : r.steps)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1499,8 +1499,8 @@ inline bool get(In& in, SetDayEnds& r) {
     for (auto& each : r.ends)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1523,8 +1523,8 @@ inline bool get(In& in, SetIndex& r) {
   r.instrument_id = load<uint32_t>(in.at());
   r.price = load<int64_t>(in.at() + 4);
   in.skip(12);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1594,8 +1594,8 @@ struct SetAccountLimits {
 inline bool get(In& in, SetAccountLimits& r) {
   if (!in.need(0, "SetAccountLimits")) return false;
   if (!get(in, r.limits)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1644,8 +1644,8 @@ struct SetMemberLimits {
 inline bool get(In& in, SetMemberLimits& r) {
   if (!in.need(0, "SetMemberLimits")) return false;
   if (!get(in, r.limits)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1687,9 +1687,9 @@ struct Restrict {
 inline bool get(In& in, Restrict& r) {
   if (!in.need(0, "Restrict")) return false;
   if (!get(in, r.restriction)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1710,9 +1710,9 @@ struct Unrestrict {
 inline bool get(In& in, Unrestrict& r) {
   if (!in.need(0, "Unrestrict")) return false;
   if (!get(in, r.restriction)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1742,10 +1742,10 @@ inline bool get(In& in, AdjustCash& r) {
   r.direction = load<uint8_t>(in.at() + 4);
   r.amount = load<u128>(in.at() + 5);
   in.skip(21);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.currency, 32, true, "currency")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.currency, 32, true, "currency")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1779,9 +1779,9 @@ inline bool get(In& in, AdjustPosition& r) {
   r.qty = load<int64_t>(in.at() + 9);
   r.price = load<int64_t>(in.at() + 17);
   in.skip(25);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1856,8 +1856,8 @@ struct SetFeeSchedule {
 inline bool get(In& in, SetFeeSchedule& r) {
   if (!in.need(0, "SetFeeSchedule")) return false;
   if (!get(in, r.schedule)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1894,8 +1894,8 @@ struct SetRiskReference {
 inline bool get(In& in, SetRiskReference& r) {
   if (!in.need(0, "SetRiskReference")) return false;
   if (!get(in, r.reference)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -1917,9 +1917,9 @@ inline bool get(In& in, BustTrade& r) {
   if (!in.need(8, "BustTrade")) return false;
   r.trade_id = load<uint64_t>(in.at());
   in.skip(8);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1947,9 +1947,9 @@ inline bool get(In& in, CorrectTrade& r) {
   r.price = load<int64_t>(in.at() + 8);
   r.qty = load<int64_t>(in.at() + 16);
   in.skip(24);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -1967,9 +1967,9 @@ struct EmergencyClose {
 }
 inline bool get(In& in, EmergencyClose& r) {
   if (!in.need(0, "EmergencyClose")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2018,8 +2018,8 @@ struct SetDarkRules {
 inline bool get(In& in, SetDarkRules& r) {
   if (!in.need(0, "SetDarkRules")) return false;
   if (!get(in, r.rules)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2039,8 +2039,8 @@ inline bool get(In& in, ActivateRules& r) {
   if (!in.need(4, "ActivateRules")) return false;
   r.version = load<uint32_t>(in.at());
   in.skip(4);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2080,8 +2080,8 @@ struct SetIdWindow {
 inline bool get(In& in, SetIdWindow& r) {
   if (!in.need(0, "SetIdWindow")) return false;
   if (!get(in, r.window)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2307,11 +2307,11 @@ inline bool get(In& in, PutRecord& r) {
   if (!in.need(8, "PutRecord")) return false;
   r.expected_version = load<int64_t>(in.at());
   in.skip(8);
-  if (!in.str(r.namespace_, 32, true, "namespace")) return false;
-  if (!in.str(r.key, 200, false, "key")) return false;
+  if (!in.str_apart(r.namespace_, 32, true, "namespace")) return false;
+  if (!in.str_apart(r.key, 200, false, "key")) return false;
   if (!in.blob(r.value, 16384, "value")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2335,10 +2335,10 @@ inline bool get(In& in, DeleteRecord& r) {
   if (!in.need(8, "DeleteRecord")) return false;
   r.expected_version = load<int64_t>(in.at());
   in.skip(8);
-  if (!in.str(r.namespace_, 32, true, "namespace")) return false;
-  if (!in.str(r.key, 200, false, "key")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.namespace_, 32, true, "namespace")) return false;
+  if (!in.str_apart(r.key, 200, false, "key")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2385,7 +2385,7 @@ struct Transfer {
 }
 inline bool get_extension(In& in, Transfer& r) {
   if (!in.need(0, "Transfer")) return false;
-  if (!in.str(r.settles, 36, true, "settles")) return false;
+  if (!in.str_apart(r.settles, 36, true, "settles")) return false;
   return true;
 }
 
@@ -2411,9 +2411,9 @@ inline bool get(In& in, Transfer& r) {
     for (auto& each : r.legs)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   if (in.extension()) [[unlikely]]
     return get_extension(in, r) && (r.is_extended() || in.empty_extension("Transfer"));
   return true;
@@ -2455,8 +2455,8 @@ struct SetWithdrawalHold {
 inline bool get(In& in, SetWithdrawalHold& r) {
   if (!in.need(0, "SetWithdrawalHold")) return false;
   if (!get(in, r.hold)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2505,8 +2505,8 @@ struct SetQuoteProtection {
 inline bool get(In& in, SetQuoteProtection& r) {
   if (!in.need(0, "SetQuoteProtection")) return false;
   if (!get(in, r.protection)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2537,9 +2537,9 @@ inline bool get(In& in, ApplyExDate& r) {
   r.den = load<uint32_t>(in.at() + 8);
   r.dividend = load<int64_t>(in.at() + 12);
   in.skip(20);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2559,8 +2559,8 @@ inline bool get(In& in, SetShardNumber& r) {
   if (!in.need(4, "SetShardNumber")) return false;
   r.number = load<uint32_t>(in.at());
   in.skip(4);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2590,10 +2590,10 @@ inline bool get(In& in, MoveFunds& r) {
   r.amount = load<Int256>(in.at() + 4);
   in.skip(36);
   if (!get(in, r.write)) return false;
-  if (!in.str(r.currency, 32, true, "currency")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.currency, 32, true, "currency")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2623,10 +2623,10 @@ inline bool get(In& in, ExportSymbol& r) {
   r.cancel_session_orders = load<uint8_t>(in.at() + 4);
   in.skip(5);
   if (!get(in, r.write)) return false;
-  if (!in.str(r.parcel, 36, true, "parcel")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.parcel, 36, true, "parcel")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2649,10 +2649,10 @@ struct ImportSymbol {
 inline bool get(In& in, ImportSymbol& r) {
   if (!in.need(0, "ImportSymbol")) return false;
   if (!get(in, r.write)) return false;
-  if (!in.str(r.parcel, 36, true, "parcel")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.parcel, 36, true, "parcel")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2723,8 +2723,8 @@ inline bool get(In& in, SetMarginTerms& r) {
     for (auto& each : r.terms)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2800,8 +2800,8 @@ inline bool get(In& in, SetMarks& r) {
     for (auto& each : r.marks)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2852,10 +2852,10 @@ inline bool get(In& in, SetObligations& r) {
     for (auto& each : r.obligations)
       if (!get(in, each)) return false;
   }
-  if (!in.str(r.name, 36, true, "name")) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.name, 36, true, "name")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2886,9 +2886,9 @@ inline bool get(In& in, ExerciseOption& r) {
   r.qty = load<int64_t>(in.at() + 8);
   r.cash_settled = load<uint8_t>(in.at() + 16);
   in.skip(17);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
-  if (!in.str(r.reason, 200, false, "reason")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.reason, 200, false, "reason")) return false;
   return true;
 }
 
@@ -2949,8 +2949,8 @@ struct SetMatchingRules {
 inline bool get(In& in, SetMatchingRules& r) {
   if (!in.need(0, "SetMatchingRules")) return false;
   if (!get(in, r.rules)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -2973,8 +2973,8 @@ inline bool get(In& in, SetIpo& r) {
   r.instrument_id = load<uint32_t>(in.at());
   r.collecting = load<uint8_t>(in.at() + 4);
   in.skip(5);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -3032,8 +3032,8 @@ struct SetRunawayLimits {
 inline bool get(In& in, SetRunawayLimits& r) {
   if (!in.need(0, "SetRunawayLimits")) return false;
   if (!get(in, r.limits)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -3149,8 +3149,8 @@ struct SetPerpetual {
 inline bool get(In& in, SetPerpetual& r) {
   if (!in.need(0, "SetPerpetual")) return false;
   if (!get(in, r.terms)) return false;
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -3179,8 +3179,8 @@ inline bool get(In& in, SetLeverage& r) {
   r.leverage = load<uint32_t>(in.at() + 8);
   r.mode = load<uint8_t>(in.at() + 12);
   in.skip(13);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -3209,8 +3209,8 @@ inline bool get(In& in, MoveMargin& r) {
   r.isolated = load<uint8_t>(in.at() + 8);
   r.amount = load<Int256>(in.at() + 9);
   in.skip(41);
-  if (!in.str(r.request_id, 36, true, "request_id")) return false;
-  if (!in.str(r.operator_, 32, true, "operator")) return false;
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 

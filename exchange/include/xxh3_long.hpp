@@ -6,6 +6,10 @@
 
 #include <cstddef>
 
+#if defined(__x86_64__)
+#include <immintrin.h>
+#endif
+
 #include "load.hpp"
 #include "wide.hpp"
 

@@ -100,7 +100,7 @@ class Engine {
     return batch;
   }
   // What would come of an operator's command now, as a row; none where it is no such command.
-  void foresee(const uint8_t* record, size_t size, Out& rows) {
+  [[gnu::cold]] void foresee(const uint8_t* record, size_t size, Out& rows) {
     rows.clear();
     if (size < kRecordHead) return;
     uint16_t length;
@@ -187,7 +187,7 @@ class Engine {
   // False if the record does not decode, which `run` then reports.
   [[gnu::cold, gnu::noinline]] bool fork(Emitter& out, const uint8_t* record, uint64_t before_ns) {
     In in(record + kRecordHead, record + load<uint16_t>(record));
-    return with_command(record[2], record[3], in, [&]<class Command>(const Command& c) {
+    return with_command(CommandKind::START_HISTORY_, record[3], in, [&]<class Command>(const Command& c) {
       if constexpr (std::is_same_v<Command, StartHistory>) start_history(*state_, out, c, before_ns);
     }, state_->rules_version);
   }

@@ -29,30 +29,78 @@ uint64_t ended_count(State& s, const Command& c) {
   return ended_by(s, c).size();
 }
 
-// The verdict on a command, and whether that is a repeat's: the one that it got before.
-template <class Command>
-std::pair<Verdict, bool> judge_request(State& s, const Command& c, u128 fingerprint,
-                                       const Key& key) {
-  auto known = s.remembered_requests.find(key);
-  if (known == s.remembered_requests.end()) return {judge(s, c), false};
-  if (known->second.fingerprint != fingerprint) return {refuse(R::DUPLICATE_REQUEST_ID_), false};
-  return {{known->second.reason, known->second.detail, known->second.target_id}, true};
-}
-
 template <class T, class... Those>
 inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
 
-// Those that come all day tell `Stakes` what they change; any other may change anything.
+// The commands that come all day. They tell `Stakes` what they change; any other may change anything.
 template <class Command>
-void take_effect(State& s, Emitter& out, const Command& c) {
-  constexpr bool tells = is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex,
-                                   CreateMember, CreateAccount, SetAccountLimits, DeleteRecord,
-                                   Transfer, SetWithdrawalHold, SetQuoteProtection, MoveFunds,
-                                   SetMarks, SetObligations, ExerciseOption, SetRunawayLimits,
-                                   SetLeverage, MoveMargin>;
-  if (!tells) s.stakes.forget();
+inline constexpr bool is_routine =
+    is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex, CreateMember,
+              CreateAccount, SetAccountLimits, DeleteRecord, Transfer, SetWithdrawalHold,
+              SetQuoteProtection, MoveFunds, SetMarks, SetObligations, ExerciseOption,
+              SetRunawayLimits, SetLeverage, MoveMargin>;
+
+// The part of a command's course that does not depend on its type, and so is compiled once.
+class AdminRequest {
+ public:
+  [[gnu::noinline]] AdminRequest(State& s, uint32_t owner, std::string_view request_id, u128 fingerprint)
+      : s_(s), key_(owner, request_id), fingerprint_(fingerprint) {
+    auto known = s.remembered_requests.find(key_);
+    is_new = known == s.remembered_requests.end();
+    if (is_new) return;
+    const RememberedRequest& before = known->second;
+    is_retry = before.fingerprint == fingerprint;
+    verdict = is_retry ? Verdict{before.reason, before.detail, before.target_id} : refuse(R::DUPLICATE_REQUEST_ID_);
+  }
+  [[gnu::noinline]] ~AdminRequest() = default;
+
+  Verdict verdict;  // of a new request, once it is judged
+  bool is_new, is_retry = false;
+
+  [[gnu::noinline]] void decide(Verdict&& judged) { verdict = std::move(judged); }
+  bool takes_effect() const { return is_new && !verdict.reason; }
+  [[gnu::noinline]] void answer(Emitter& out, uint8_t kind, std::string_view operator_) const {
+    if (verdict.reason)
+      out.emit(AdminRejected{kind, is_retry, static_cast<uint16_t>(verdict.reason), key_.second, operator_, verdict.detail});
+    else
+      out.emit(AdminAccepted{kind, is_retry, verdict.target_id, key_.second, operator_});
+  }
+  [[gnu::noinline]] void remember() const {
+    if (verdict.reason == R::TRADE_RETIRED_) return;  // the node recalls the trade and asks again
+    s_.remembered_requests.try_emplace(key_, RememberedRequest{fingerprint_, verdict.target_id,
+                                                               static_cast<uint16_t>(verdict.reason),
+                                                               s_.now_ns(), verdict.detail});
+  }
+
+ private:
+  State& s_;
+  Key key_;
+  u128 fingerprint_;
+};
+
+// Rare commands are judged by code that is compiled for size, which shortens the build.
+template <class Command>
+  requires(!is_routine<Command>)
+[[gnu::cold, gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
+  if (request.is_new) request.decide(judge(s, c));
+}
+template <class Command>
+  requires is_routine<Command>
+[[gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
+  if (request.is_new) request.decide(judge(s, c));
+}
+
+template <class Command>
+  requires(!is_routine<Command>)
+[[gnu::cold, gnu::noinline]] void take_effect(State& s, Emitter& out, const Command& c) {
+  s.stakes.forget();
   effect(s, out, c);
-  if (!tells) s.stakes.forget();
+  s.stakes.forget();
+}
+template <class Command>
+  requires is_routine<Command>
+void take_effect(State& s, Emitter& out, const Command& c) {
+  effect(s, out, c);
 }
 
 template <class Command>
@@ -63,27 +111,20 @@ void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, u
     out.emit(AdminRejected{origin.kind, 0, R::INVALID_REQUEST_ID_, c.request_id, operator_, ""});
     return;
   }
-  Key key{owner, std::string(c.request_id)};
-  auto [v, repeated] = judge_request(s, c, origin.fingerprint, key);
-  if (v.reason) {
-    out.emit(AdminRejected{origin.kind, repeated, static_cast<uint16_t>(v.reason), c.request_id,
-                           operator_, v.detail});
-  } else {
-    out.emit(AdminAccepted{origin.kind, repeated, v.target_id, c.request_id, operator_});
-    if (!repeated) take_effect(s, out, c);
-  }
-  if (v.reason == R::TRADE_RETIRED_) return;  // the node recalls the trade and asks again
-  s.remembered_requests.try_emplace(key, RememberedRequest{origin.fingerprint, v.target_id,
-                                                           static_cast<uint16_t>(v.reason),
-                                                           s.now_ns(), v.detail});
+  AdminRequest request(s, owner, c.request_id, origin.fingerprint);
+  judge_request(s, c, request);
+  request.answer(out, origin.kind, operator_);
+  if (request.takes_effect()) take_effect(s, out, c);
+  request.remember();
 }
 
 // What would come of an operator's command now; changes nothing.
 template <class Command>
-void foresee(State& s, Out& rows, const Command& c, u128 fingerprint) {
-  auto [v, is_repeat] = judge_request(s, c, fingerprint, Key{0, std::string(c.request_id)});
-  uint64_t ended = v.reason || is_repeat ? 0 : ended_count(s, c);
-  put_row(rows, ForesightRow{static_cast<uint16_t>(v.reason), ended, v.detail});
+[[gnu::cold]] void foresee(State& s, Out& rows, const Command& c, u128 fingerprint) {
+  AdminRequest request(s, 0, c.request_id, fingerprint);
+  judge_request(s, c, request);
+  uint64_t ended = request.takes_effect() ? ended_count(s, c) : 0;
+  put_row(rows, ForesightRow{static_cast<uint16_t>(request.verdict.reason), ended, request.verdict.detail});
 }
 
 }  // namespace lockstep
