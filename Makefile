@@ -256,4 +256,4 @@ $(BIN)/python:
 	  exit 1; \
 	fi; \
 	echo "setup: $$("$$found" --version) -> $(VENV)"; \
-	"$$found" -m venv $(VENV)
+	tools/make-venv "$$found" $(VENV)
