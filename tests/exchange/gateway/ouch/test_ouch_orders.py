@@ -23,7 +23,8 @@ from tests.waiting import eventually
 LOGOUT = frame(b"", b"O")
 
 
-@pytest.mark.parametrize(("codec", "edition"), [("auto", "0.3"), ("python", NEWEST_EDITION)])
+@pytest.mark.parametrize("edition", ["0.3", NEWEST_EDITION])
+@pytest.mark.parametrize("codec", ["auto", "python"])
 async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec, edition):
     """Under edition 0.3 no Start of Day takes the first sequence number."""
     v = await start(node={"codec": codec}, edition=edition, cancel_on_disconnect=False)
