@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <cstring>
 
-#if defined(__x86_64__) && __has_include(<x86gprintrin.h>)
+#if defined(__x86_64__) && !defined(__clang__) && __has_include(<x86gprintrin.h>)
 #include <x86gprintrin.h>  // parses a second sooner than <immintrin.h>
 #elif defined(__x86_64__)
 #include <immintrin.h>

@@ -129,6 +129,7 @@ void convert_session(State& s, Listing& l, Convert convert) {
 }
 
 // Converts prices, volume and positions to the new units. Orders are left to the caller.
+[[gnu::hot, gnu::noinline]]
 inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   Listing& l = *s.listing(c.instrument_id);
   std::vector<uint32_t> owners;

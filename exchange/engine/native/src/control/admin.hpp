@@ -78,7 +78,8 @@ class AdminRequest {
   u128 fingerprint_;
 };
 
-// Rare commands are judged by code that is compiled for size, which shortens the build.
+// Rare commands are compiled for size, which shortens the build. That extends to what only they
+// call, so a function of theirs that loops over all orders or accounts is marked `gnu::hot`.
 template <class Command>
   requires(!is_routine<Command>)
 [[gnu::cold, gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {

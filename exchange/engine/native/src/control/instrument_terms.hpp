@@ -39,6 +39,7 @@ inline bool converts(const Instrument& i, const Instrument& former) {
 }
 
 // The open orders that changed terms no longer allow, by order id.
+[[gnu::hot, gnu::noinline]]
 inline std::vector<Order*> outdated_orders(State& s, const Instrument& i, const Instrument& former) {
   bool reticks = i.tick_size != former.tick_size || i.tick_table != former.tick_table;
   if (!reticks && !converts(i, former)) return {};
