@@ -11,7 +11,7 @@ import pytest
 from playwright.async_api import expect
 
 from exchange.client import instrument
-from exchange.client.messages import AccountLimits, FeeSchedule
+from exchange.client.messages import FeeSchedule
 from exchange.feeds.adjustments import adjustment_record
 from tests.conformance.browser import check_accessible, console, figure, rows, tab
 from tests.conformance.forms import click, complete, fill
@@ -43,10 +43,7 @@ async def open_client_account(rig):
     for member, side in (("bob", "buy"), ("mm1", "sell")):
         await rig.client(member).submit_order("ETH-USD", side, "1", "3000")
     await admin.set_fee_schedule(FeeSchedule(taker_ppm=1000))
-    await admin.create_account("alice", "client")
-    await admin.set_account_limits(
-        "alice", "client", AccountLimits(account_type="ACCOUNT_TYPE_CASH")
-    )
+    await admin.create_account("alice", "client")  # the edition makes it a cash account
     for asset, amount in (("USD", "10000"), ("ETH", "2")):
         await admin.adjust_cash("alice", "client", asset, amount, reason="deposit")
     for side, price in (("sell", "100"), ("buy", "99.98"), ("buy", "99.91")):
