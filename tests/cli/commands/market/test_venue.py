@@ -142,9 +142,18 @@ def test_an_imported_coin_takes_large_quantities(exctl):
     assert exctl.json("instrument", "show", "DOGE-USD")["max_order_qty"] == str(10**18)
 
 
+MEMBERS = "Member;Account;Type;Currency;Cash\nm1;;Cash;usd;1.000,50\nm1;prop;;;\n"
+
+
+def test_an_import_warns_of_unlimited_accounts_without_an_edition(tmp_path):
+    with forked(tmp_path / "data", edition=None) as up:
+        done = Exctl(up.endpoint)("member", "import", "-", stdin=MEMBERS)
+    assert "m1/prop can trade any amount" in done.stderr
+
+
 def test_members_import_and_an_interrupted_deposit_is_not_doubled(exctl):
-    text = "Member;Account;Type;Currency;Cash\nm1;;Cash;usd;1.000,50\nm1;prop;;;\n"
-    assert "m1/prop can trade any amount" in exctl("member", "import", "-", stdin=text).stderr
+    text = MEMBERS
+    exctl("member", "import", "-", stdin=text)
     with Client(exctl.endpoint) as client:
         client.put_record(FUNDING, "m1/m1/deposits/USD", b'{"format": 2}')
         refused = run("--endpoints", exctl.endpoint, "member", "import", "-", stdin=text)
