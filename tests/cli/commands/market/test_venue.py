@@ -61,7 +61,6 @@ def test_the_equity_template_is_funded_once_and_limited(exctl):
     changed = apply(exctl, text.replace("250_000", "0"))
     assert changed.stdout == "~ limits broker/broker: max_order_notional 250000 -> 0\n"
     assert "booked already" in apply(exctl, text.replace("5_000_000", "6"), code=2).stderr
-    apply(exctl, "cash_accounts = false")  # the other tests share this venue
 
 
 def test_an_export_rebuilds_the_venue(exctl, tmp_path):
