@@ -1,7 +1,7 @@
 """The keys of an instrument that the venue itself changes: by a close, corporate action or expiry.
 
-A venue file must not set them back. A key is sent if its file has been edited, or if that undoes
-only what other files have set. A record per symbol has each key's `History`.
+A venue file must not set them back. A key is sent if it was edited in its file, or to roll back
+another file's change. A record per symbol has each key's `History`.
 """
 
 from __future__ import annotations

@@ -307,7 +307,7 @@ async def _take_back_limits(
 
 
 async def _unless_set(setting: Awaitable[object]) -> None:
-    """Write a setting that may be in force: a new account's default, or from an earlier attempt."""
+    """Ignore NO_CHANGE: the edition's default or an earlier attempt may have set the same value."""
     try:
         await setting
     except ClientError as error:

@@ -151,16 +151,15 @@ def test_an_import_warns_of_unlimited_accounts_without_an_edition(tmp_path):
 
 
 def test_members_import_and_an_interrupted_deposit_is_not_doubled(exctl):
-    text = MEMBERS
-    exctl("member", "import", "-", stdin=text)
+    exctl("member", "import", "-", stdin=MEMBERS)
     with Client(exctl.endpoint) as client:
         client.put_record(FUNDING, "m1/m1/deposits/USD", b'{"format": 2}')
-        refused = run("--endpoints", exctl.endpoint, "member", "import", "-", stdin=text)
+        refused = run("--endpoints", exctl.endpoint, "member", "import", "-", stdin=MEMBERS)
         client.put_record(FUNDING, "m1/m1/deposits/USD", b"")
         assert "'m1/m1/deposits/USD' has format version 2" in refused.stderr
-        exctl("member", "import", "-", stdin=text)
+        exctl("member", "import", "-", stdin=MEMBERS)
         assert client.portfolios("m1", "m1")[0].balances[0].cash == "1000.5"
-    assert exctl("member", "import", "-", stdin=text).stdout == ""
+    assert exctl("member", "import", "-", stdin=MEMBERS).stdout == ""
 
 
 def test_a_batch_lists_in_order_and_reports_each_refusal(exctl):

@@ -32,7 +32,7 @@ uint64_t ended_count(State& s, const Command& c) {
 template <class T, class... Those>
 inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
 
-// The commands that come all day. They tell `Stakes` what they change; any other may change anything.
+// Frequent commands. They invalidate what they change in `Stakes`; any other clears the whole cache.
 template <class Command>
 inline constexpr bool is_routine =
     is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex, CreateMember,
@@ -40,7 +40,7 @@ inline constexpr bool is_routine =
               SetQuoteProtection, MoveFunds, SetMarks, SetObligations, ExerciseOption,
               SetRunawayLimits, SetLeverage, MoveMargin>;
 
-// The part of a command's course that does not depend on its type, and so is compiled once.
+// Deduplication and acknowledgement of a request. Not a template, so that it is compiled once.
 class AdminRequest {
  public:
   [[gnu::noinline]] AdminRequest(State& s, uint32_t owner, std::string_view request_id, u128 fingerprint)
