@@ -12,7 +12,7 @@ from urllib.parse import urlencode
 import aiohttp
 from cryptography.hazmat.primitives import serialization
 
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.venue.apply import plan, send
 from exchange.venue.document import TEMPLATES, read_venue
 from tests.perpetual_rig import TIERS, set_index, set_terms

@@ -10,11 +10,11 @@ from typing import Any
 
 import msgspec
 
-from exchange.model.auction_command import SetTradingRules
 from exchange.model.command import NewOrder
-from exchange.model.dark import DarkRules, SetDarkRules, default_dark_rules
 from exchange.model.enums import OrderFlag, OrdType, Side
-from exchange.model.trading_rules import default_rules
+from exchange.model.market.auction_command import SetTradingRules
+from exchange.model.market.dark import DarkRules, SetDarkRules, default_dark_rules
+from exchange.model.market.trading_rules import default_rules
 from tests.recorder import Recorder, buy, order, sell
 
 BLOCK = 100

@@ -14,7 +14,7 @@ from unittest import mock
 
 import pytest
 
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 
 def _new_file(url):

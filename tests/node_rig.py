@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from exchange.config.node_config import NodeConfig
-from exchange.model.batch import Outcome
-from exchange.model.codec import encode_command
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
+from exchange.model.wire.codec import encode_command
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.composition import Node
 from tests.recorder import ABC, buy, sell

@@ -42,8 +42,7 @@ from msgspec.structs import replace
 from exchange.client import cancel_order, instrument, new_order, replace_order
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import (
     CancelOrder,
     Command,
@@ -56,9 +55,10 @@ from exchange.model.command import (
 )
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Trade
-from exchange.model.instrument import Instrument
-from exchange.model.retirement import DEFAULT_WINDOW, RECENT_MAX, SetIdWindow
+from exchange.model.market.instrument import Instrument
+from exchange.model.orders.retirement import DEFAULT_WINDOW, RECENT_MAX, SetIdWindow
 from exchange.model.units import QTY_MAX
+from exchange.model.wire.codec import encode_command, encode_entry
 
 PACKAGE = "ob_analytics"
 DATA = "_sample_data/orders.csv.gz"

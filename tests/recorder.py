@@ -12,10 +12,8 @@ import msgspec
 
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE, Engine
-from exchange.model import dark as d
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus, EventRecord, encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import (
     CancelOrder,
     Command,
@@ -39,11 +37,13 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.event import Event
-from exchange.model.instrument import Instrument
+from exchange.model.market import dark as d
+from exchange.model.market.instrument import Instrument
+from exchange.model.orders.retirement import DEFAULT_WINDOW
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import DEFAULT_WINDOW
-from exchange.model.rules_version import ActivateRules
-from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.versions.rules_version import ActivateRules
+from exchange.model.wire.codec import BatchStatus, EventRecord, encode_command, encode_entry
 
 HORIZON_NS = DEFAULT_WINDOW.horizon_s * 1_000_000_000
 START_NS = 1_700_000_000_000_000_000

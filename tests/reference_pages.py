@@ -11,7 +11,7 @@ import msgspec
 
 from cli import exchange, exctl
 from exchange.config import NodeConfig
-from exchange.model.editions import DEFAULTS, EDITIONS
+from exchange.model.venue.editions import DEFAULTS, EDITIONS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
 from tests.manual.api_pages import grpc_page, python_page, rest_page

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.engine.risk_views import BalanceView, HoldingView
-from exchange.model import risk_command as rc
-from exchange.model.risk import (
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import (
     AccountLimits,
     CashDirection,
     FeeSchedule,

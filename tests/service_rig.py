@@ -15,14 +15,14 @@ from cli.local.demo_setup import set_up
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
 from exchange.errors import ClientFault
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.node.composition import Node
 from exchange.node.data.retention import first_needed
 from exchange.services.runtime.definition import load_service
-from exchange.services.runtime.host import ServiceHost
-from exchange.services.runtime.runner import Runner
+from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.settings import make_plan
 from storage.archive import prune
 from storage.data_directory import DataDirectory

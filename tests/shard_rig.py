@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cli.local.demo_setup import set_up
 from cli.local.ports import free_port
 from exchange.config.node_config import AuthConfig, NodeConfig
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.rpc.access.sealed_secrets import create_key_file

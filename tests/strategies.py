@@ -15,8 +15,6 @@ import msgspec
 from hypothesis import strategies as st
 
 from exchange.model import command as c
-from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
-from exchange.model.dark import CROSS_INTERVAL_MIN_NS, DarkRules, SetDarkRules
 from exchange.model.enums import (
     BreakerScope,
     InstrumentStatus,
@@ -29,9 +27,11 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.event import Event
-from exchange.model.instrument import Instrument
-from exchange.model.records import COMMANDS, EVENTS
-from exchange.model.trading_rules import DayEnd, ScheduleStep, default_rules
+from exchange.model.market.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
+from exchange.model.market.dark import CROSS_INTERVAL_MIN_NS, DarkRules, SetDarkRules
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.trading_rules import DayEnd, ScheduleStep, default_rules
+from exchange.model.wire.records import COMMANDS, EVENTS
 from tests.recorder import ABC, START_NS
 
 U8 = st.integers(0, 0xFF)

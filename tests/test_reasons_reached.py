@@ -18,12 +18,12 @@ from exchange.engine.reference.snapshot.canonical import decode_state, encode_st
 from exchange.model import command as c
 from exchange.model.enums import CancelReason, OrderFlag
 from exchange.model.event import AdminRejected, CancelRejected, Event, Rejected
-from exchange.model.identity import REUSE_ID
-from exchange.model.record_store import DeleteRecord, PutRecord
+from exchange.model.money.risk_command import BustTrade
+from exchange.model.money.transfer import Transfer, TransferLeg
+from exchange.model.orders.identity import REUSE_ID
+from exchange.model.orders.retirement import IdWindow, SetIdWindow
 from exchange.model.reject import RejectReason as R
-from exchange.model.retirement import IdWindow, SetIdWindow
-from exchange.model.risk_command import BustTrade
-from exchange.model.transfer import Transfer, TransferLeg
+from exchange.model.store.record_store import DeleteRecord, PutRecord
 from tests.recorder import ABC, Recorder, buy, order, sell
 
 FOLDER = Path(__file__).parent / "scenarios"

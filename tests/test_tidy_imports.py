@@ -82,7 +82,7 @@ FORBIDDEN = {
     "exchange.engine.port": "exchange.sequencer.sequencer",
     "exchange.engine.reference.book.order_book": "exchange.node.composition",
     "exchange.engine": "exchange.gateway.server",
-    "exchange.sequencer.sequencer": "exchange.feeds.order_books",
+    "exchange.sequencer.sequencer": "exchange.feeds.market.order_books",
     "exchange.scenario.runner": "storage.journal",
     "exchange.gateway.server": "storage.journal",
     "exchange.client.aio": "exchange.rpc.translate.status",
@@ -92,7 +92,7 @@ FORBIDDEN = {
     "exchange.services.web.app": "storage.journal",
     "exchange.services.audit.service": "exchange.gateway.admission",
     "exchange.services.itch.service": "exchange.services.marketdata.tape",
-    "exchange.services.runtime.lease": "exchange.services.history.writer",
+    "exchange.services.runtime.link.lease": "exchange.services.history.writer",
 }
 
 

@@ -22,14 +22,8 @@ from chaos.checks.fold import MarketFold
 from chaos.checks.history import Key, Sent
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE, Engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import (
-    BatchStatus,
-    EventRecord,
-    command_records,
-    decode_command,
-    decode_entry_head,
-)
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.order_marks import marked_orders
 from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
 from exchange.model.enums import CancelReason, ExecType, Side
 from exchange.model.event import (
@@ -41,9 +35,15 @@ from exchange.model.event import (
     Restated,
 )
 from exchange.model.layout import CodecError
-from exchange.model.order_marks import marked_orders
+from exchange.model.orders.retirement import RetiredRetry
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import RetiredRetry
+from exchange.model.wire.codec import (
+    BatchStatus,
+    EventRecord,
+    command_records,
+    decode_command,
+    decode_entry_head,
+)
 
 VIOLATIONS_MAX = 50
 """Kept; one lost entry makes thousands of the same kind."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from exchange.model.codec import EventRecord
 from exchange.model.enums import ExecType
 from exchange.model.event import (
     Accepted,
@@ -23,7 +22,8 @@ from exchange.model.event import (
     Restated,
     Trade,
 )
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.wire.codec import EventRecord
 
 EXEC_TYPE = {
     EventKind.ACCEPTED: ExecType.NEW,

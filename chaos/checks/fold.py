@@ -22,7 +22,7 @@ from exchange.model.event import (
     Restated,
     Trade,
 )
-from exchange.model.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
+from exchange.model.money.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
 
 
 class Tally(NamedTuple):

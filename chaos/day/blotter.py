@@ -7,7 +7,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from chaos.day.comparison import Row
-from exchange.model.shards import shard_number
+from exchange.model.store.shards import shard_number
 
 DAY_NS = 86_400 * 10**9
 

@@ -20,7 +20,7 @@ from exchange.fix.codec import FIX44, Field, Message, fields, timestamp, timesta
 from exchange.fix.initiator import connect
 from exchange.fix.journal import MemoryJournal
 from exchange.fix.session import Session, SessionId, State
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 
 KINDS = {"F": TRADE, "H": BUST, "G": CORRECTION}
 SIDES = {BUY: "1", SELL: "2"}

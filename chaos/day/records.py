@@ -22,11 +22,11 @@ from exchange.api.v1.order_history_service_pb2 import FillRecord
 from exchange.client import AsyncClient, decimal_price
 from exchange.client.clearing_calls import Clearing
 from exchange.client.messages import ExecutionReport
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, ExecType, Side
 from exchange.model.event import Accepted, Canceled, OrderState, Restated, Trade
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.audit.heads import KeyList
 from exchange.services.audit.proofs import verify_trail
 from exchange.services.history.sql import Selection, database

@@ -37,7 +37,7 @@ from exchange.client import (
 from exchange.client.clearing_calls import Clearing
 from exchange.errors import ExchangeError
 from exchange.model.enums import Phase
-from exchange.model.shard_moves import DONE
+from exchange.model.store.shard_moves import DONE
 
 TRADERS: dict[str, Callable[..., Trader]] = {
     "grpc": GrpcTrader,

@@ -20,9 +20,9 @@ from __future__ import annotations
 from typing import NamedTuple, Protocol
 
 from exchange.engine.port import Engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus, decode_entry_head
+from exchange.model.batches.batch import EventBatch
 from exchange.model.event import Accepted, Rejected
+from exchange.model.wire.codec import BatchStatus, decode_entry_head
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
 from replication.register import RegisterValue
 from storage.format import GENESIS_DIGEST, next_chain_digest

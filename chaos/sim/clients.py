@@ -7,11 +7,11 @@ from typing import NamedTuple
 from chaos.sim.checks import Acknowledged, Checks
 from chaos.sim.node import SimNode
 from chaos.sim.world import MS, World
-from exchange.model.batch import Outcome
-from exchange.model.codec import encode_command, encode_event
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrdType, Side, TimeInForce
 from exchange.model.event import Accepted, Rejected, Repeated
+from exchange.model.wire.codec import encode_command, encode_event
 
 
 class Order(NamedTuple):

@@ -20,7 +20,7 @@ from exchange.engine.port import Engine
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.engine.reference.orders import cancel, new_order, replace
-from exchange.model.codec import CommandRecord
+from exchange.model.wire.codec import CommandRecord
 from replication.protocol import roles
 from replication.protocol.effects import Committed
 from replication.protocol.fencing import Standing

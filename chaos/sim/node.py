@@ -16,7 +16,7 @@ from chaos.sim.shape import Shape
 from chaos.sim.venue import Venue
 from chaos.sim.world import MS, World
 from exchange.engine.port import Engine
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from replication.identity import DATA, ClusterPlan, Identity
 from replication.log_view import PRIMARY
 from replication.protocol import effects as e

@@ -15,7 +15,7 @@ from chaos.sim.network import KEEPALIVE_NS, Network
 from chaos.sim.node import SimNode
 from chaos.sim.register_model import POLL_NS, RegisterModel, Voter
 from chaos.sim.world import MS, SECOND, World
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from replication.identity import ClusterPlan
 from replication.log_view import PRIMARY
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.engine.port import Engine
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import BatchStatus, encode_command
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.command import CreateInstrument, CreateMember, EpochStarted, OpenSession
 from exchange.model.enums import AssetClass, StpMode
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.wire.codec import BatchStatus, encode_command
 from exchange.sequencer.sequencer import Bounds, Draft, Sequencer
 from exchange.sequencer.submission import Submission
 

@@ -18,7 +18,7 @@ from cli.bench.open_loop import open_loop
 from exchange.api.v1.order_service_pb2 import CommandResult, NewOrder
 from exchange.client import AsyncClient, new_order
 from exchange.client.orders.session import OrderSession
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 
 MESSAGES_PER_S = 500
 """Higher rates put several orders into a message."""

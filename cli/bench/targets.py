@@ -21,8 +21,8 @@ from exchange.client import AsyncClient, ClientError
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
 from exchange.files.text import decode
-from exchange.model.decimals import decimal_text
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
 
 
 class Target(NamedTuple):

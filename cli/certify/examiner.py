@@ -11,8 +11,8 @@ from cli.certify.relay import Relay
 from cli.certify.wire import Kind, Seen
 from exchange.api.v1.common_pb2 import Order
 from exchange.client import AsyncClient
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import Side
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import PRICE_DECIMALS
 
 T = TypeVar("T")

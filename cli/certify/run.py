@@ -19,7 +19,7 @@ from exchange.config.node_config import NodeConfig, OuchConfig
 from exchange.errors import OperatorFault
 from exchange.node.composition import Node
 from exchange.services.runtime.definition import load_service
-from exchange.services.runtime.host import ServiceHost
+from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
 
 Line = dict[str, Any]

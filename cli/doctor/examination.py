@@ -10,7 +10,7 @@ from cli.doctor.process_checks import Processes
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest
 from exchange.client import AsyncClient, AuthenticationError, ClientError, PermissionDeniedError
 from exchange.client.cluster_view import ClusterView
-from exchange.model.findings import Finding
+from exchange.model.venue.findings import Finding
 
 PROCESS_CHECKS = (
     process_checks.authentication,

@@ -10,10 +10,10 @@ from cli.doctor.process_checks import turned_off
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.funding_service_pb2 import ListFundingAssetsRequest
 from exchange.client import AsyncClient
-from exchange.model.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
-from exchange.model.findings import Finding, some_of
-from exchange.model.rules_version import RULES_10
-from exchange.model.venue_settings import APPROVAL_KINDS, CRITICAL_APPROVAL_KINDS
+from exchange.model.venue.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
+from exchange.model.venue.findings import Finding, some_of
+from exchange.model.venue.venue_settings import APPROVAL_KINDS, CRITICAL_APPROVAL_KINDS
+from exchange.model.versions.rules_version import RULES_10
 from exchange.venue.fields import dump
 from exchange.venue.state import for_each
 

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from exchange.api.v1.runtime_service_pb2 import ListServicesResponse, ServiceStatus
 from exchange.client.cluster_view import ClusterView, rules_of
 from exchange.client.messages import NodeStatus
-from exchange.model.editions import DEFAULTS
-from exchange.model.findings import Finding, some_of
+from exchange.model.venue.editions import DEFAULTS
+from exchange.model.venue.findings import Finding, some_of
 from exchange.services.runtime.definition import load_service, service_names
 
 ALARMS = "do what the alarm says; the log of that process has more"

@@ -14,7 +14,7 @@ import tomli_w
 from exchange.errors import OperatorFault
 from exchange.files.documents import convert, load, parse
 from exchange.files.text import read_text, replace_text
-from exchange.model.spelling import suggestion
+from exchange.model.notation.spelling import suggestion
 
 PATH_KEYS = ("token_file", "cacert", "cert", "key")
 

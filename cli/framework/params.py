@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from exchange.model.decimals import parse_decimal
+from exchange.model.notation.decimals import parse_decimal
 
 OTHER_MARKS = "write it like 1250.50, without thousands separators"
 
@@ -75,7 +75,7 @@ class Edition(click.ParamType[str]):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         """Its usual spelling, or a usage error that lists the known ones."""
-        from exchange.model.editions import parse_edition
+        from exchange.model.venue.editions import parse_edition
 
         try:
             return parse_edition(value)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple
 
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 
 if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, Instrument, Order, Trade

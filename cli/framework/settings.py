@@ -33,7 +33,7 @@ def changed(current: M, options: Mapping[str, Any], *, clear: bool = False) -> M
 async def require_rules_10(client: AsyncClient, option: str) -> None:
     """Refuse a newer field, which a node of an older release would silently ignore."""
     from exchange.client.errors import Fault, RefusedError
-    from exchange.model.rules_version import RULES_10
+    from exchange.model.versions.rules_version import RULES_10
 
     if (version := await client.rules_version()) < RULES_10:
         text = f"{option} needs rules version 10 and this market runs version {version}"

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from cli.framework.connection import Connection
-from exchange.model.spelling import suggestion
+from exchange.model.notation.spelling import suggestion
 
 KINDS = {
     "UNKNOWN_SYMBOL": ("instrument",),

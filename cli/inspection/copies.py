@@ -13,7 +13,7 @@ from cli.inspection.offline import told
 
 if TYPE_CHECKING:
     from exchange.client import Client
-    from exchange.model.batch import EventBatch
+    from exchange.model.batches.batch import EventBatch
     from storage.events import LmdbEventStore
     from storage.journal import LmdbJournal
     from storage.snapshots import LmdbSnapshotStore
@@ -89,14 +89,14 @@ class DirectoryCopy:
 
     def span(self, start_seq: int, end_seq: int) -> EventSpan:
         """As a node would digest them."""
-        from exchange.feeds.history_range import range_digest
+        from exchange.feeds.index.history_range import range_digest
 
         found = range_digest(self._read_from, start_seq, end_seq)
         return EventSpan(found.digest.hex(), found.batch_count, found.first_log_index)
 
     def events(self, first_seq: int, end_seq: int) -> bytes:
         """As they are stored."""
-        from exchange.feeds.history_range import range_digest
+        from exchange.feeds.index.history_range import range_digest
 
         return range_digest(self._read_from, first_seq, end_seq).only
 
@@ -116,8 +116,8 @@ class DirectoryCopy:
         return State(wanted, self._snapshots.read(wanted)[1])
 
     def _read_from(self, seq: int) -> list[EventBatch]:
-        from exchange.model.batch import EventBatch
-        from exchange.model.packed_batch import unpack
+        from exchange.model.batches.batch import EventBatch
+        from exchange.model.batches.packed_batch import unpack
 
         if seq > self._events.last_seq:
             return []

@@ -10,8 +10,8 @@ from itertools import zip_longest
 from typing import Any, NamedTuple, Protocol
 
 from exchange.engine.reference.snapshot.snapshot_rows import SnapshotRow, snapshot_rows
-from exchange.model.codec import decode_batch
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import decode_batch
 
 RANGE_SEQS = 50_000
 

@@ -32,8 +32,8 @@ from exchange.node.backup.service_files import (
 from exchange.services.backup.files import NamedContent, read_tree
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import SQLITE_FILE, Stores
+from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
-from exchange.services.runtime.listeners import PORTS_FILE
 from exchange.services.runtime.settings import Settings
 from storage.durable import fsync_directory
 from storage.encryption.keyring import master_for

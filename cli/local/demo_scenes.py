@@ -12,7 +12,7 @@ from cli.local.demo_perpetual import list_perpetual
 from cli.local.demo_venue import ROBOT_FUNDS, TAKERS, fund
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import rules_of
-from exchange.model.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.catalogue import request_for
 
 STAGED = "venue.demo"

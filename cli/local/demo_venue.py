@@ -8,7 +8,7 @@ from cli.local.demo_setup import MEMBERS, MIC, demo_instruments, equity
 from exchange.client import AsyncClient, instrument
 from exchange.client.cluster_view import rules_of
 from exchange.client.messages import AccountLimits, Instrument
-from exchange.model.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9
 
 MAKERS = ("mm1", "mm2")
 TAKERS = ("fund1", "fund2")

@@ -13,7 +13,7 @@ async def settle_edition(
     A named edition stays, so that an old start script cannot undo an operator's change.
     """
     from exchange.client import AsyncClient, ClientError
-    from exchange.model.editions import edition_notice
+    from exchange.model.venue.editions import edition_notice
 
     async with AsyncClient(endpoints, operator="local", token=token, timeout=SETUP_S) as client:
         try:

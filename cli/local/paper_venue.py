@@ -59,7 +59,7 @@ class PaperVenue:
         """List the instruments. The first start adds the traders and their funds."""
         from exchange.backtest.live.paper import list_contracts
         from exchange.client import AsyncClient
-        from exchange.model.venue_settings import BINANCE_STRICT, SETTINGS
+        from exchange.model.venue.venue_settings import BINANCE_STRICT, SETTINGS
 
         (data / MARK_FILE).touch()
         funds = {one.base_asset: COINS for one in self._listings if one.base_asset}

@@ -17,7 +17,7 @@ from cli.local.ports import FREE_PORTS_FILE, PORT_LAST, free_node_ports
 from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
-from exchange.model.stored_format import decode_stored
+from exchange.model.versions.stored_format import decode_stored
 from storage.durable import write_durably
 from storage.marker import MARKER_FILE
 

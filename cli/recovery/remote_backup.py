@@ -22,7 +22,7 @@ from exchange.node.backup.venue_layout import VenueBackup, is_outside
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Item
 from exchange.services.runtime.definition import load_service, service_names
-from exchange.services.runtime.directory_lock import directory_id
+from exchange.services.runtime.ipc.directory_lock import directory_id
 from storage.durable import write_durably
 
 AGENT: Final = "backup"

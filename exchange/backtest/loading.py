@@ -9,7 +9,7 @@ from decimal import Decimal
 from pathlib import Path
 
 from exchange.backtest.strategy import Strategy
-from exchange.model.spelling import choose
+from exchange.model.notation.spelling import choose
 from exchange.sim import arguments as a
 
 _MODULE = "lockstep_strategy"

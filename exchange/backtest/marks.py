@@ -8,7 +8,7 @@ from decimal import Decimal
 from exchange.backtest.messages import displayed
 from exchange.backtest.mirror import Mirror
 from exchange.backtest.simulated import SimulatedVenue
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.sim.arguments import Memo
 
 _NONE = Decimal(0)

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 import msgspec
 
-from exchange.model.decimals import decimal_of
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.decimals import decimal_of
+from exchange.model.notation.price_scale import PriceScale
 
 DECIMALS: Final = 9
 ONE: Final[int] = 10**DECIMALS

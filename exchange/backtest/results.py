@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 from exchange.backtest.messages import Contract
 from exchange.backtest.simulated import COIN_PLACES, SimulatedVenue
 from exchange.backtest.strategy import Fill
-from exchange.model.decimals import decimal_of, trimmed_text
 from exchange.model.enums import AssetClass
+from exchange.model.notation.decimals import decimal_of, trimmed_text
 from exchange.schedule.moments import show_moment
 from exchange.sim.arguments import nanoseconds
 from exchange.sim.results import CASH

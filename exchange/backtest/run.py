@@ -18,7 +18,7 @@ from exchange.backtest.readers.recording import Recording, merged
 from exchange.backtest.results import Recorder, Results
 from exchange.backtest.simulated import MEMBER, RecordedOrders, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import Strategy
-from exchange.model.retirement import IdWindow, SetIdWindow
+from exchange.model.orders.retirement import IdWindow, SetIdWindow
 from exchange.model.units import NS_PER_S
 from exchange.scenario.venue import START_NS
 from exchange.schedule.moments import show_moment

@@ -12,7 +12,7 @@ from exchange.backtest.clock import Clock, Link
 from exchange.backtest.messages import Contract, DataError, displayed
 from exchange.backtest.mirror import MAKER, TAKER
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.schedule.moments import show_moment
 from exchange.sim import Book, Level, Market, Result, Trade
 from exchange.sim import arguments as a

@@ -64,7 +64,7 @@ from exchange.client.orders.terms import Terms
 from exchange.client.transport.endpoints import Tls, parse_endpoints
 from exchange.client.transport.streams import ResumingStream
 from exchange.client.units_warning import UnitsWarning
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 
 __all__ = [
     "AsyncClient",

@@ -6,7 +6,7 @@ import re
 from enum import IntEnum
 from typing import Any
 
-from exchange.model.spelling import choose
+from exchange.model.notation.spelling import choose
 
 
 def number(kind: type[IntEnum], value: IntEnum | str | int | None) -> Any:

@@ -14,11 +14,11 @@ from itertools import groupby
 from operator import attrgetter
 from typing import NamedTuple
 
-from exchange.model.batch import EventBatch
-from exchange.model.decimals import trimmed_text
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AdminAccepted, Event
-from exchange.model.event_scan import kinds_of
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.notation.decimals import trimmed_text
 
 KINDS = kinds_of(AdminAccepted, CashAdjusted, PositionAdjusted)
 _AMOUNT = r"[0-9]{1,20}(?:\.[0-9]{1,18})?"

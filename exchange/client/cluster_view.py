@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from exchange.client.errors import ClientError
 from exchange.client.messages import GetStatusResponse, NodeStatus, Register
-from exchange.model.rules_version import RULES_8
+from exchange.model.versions.rules_version import RULES_8
 
 DOWN = "down"
 JOINING = "joining"

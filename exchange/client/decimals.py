@@ -14,14 +14,14 @@ from exchange.api.v1.common_pb2 import Instrument, Order
 from exchange.api.v1.ledger_service_pb2 import LedgerAmount
 from exchange.api.v1.market_data_service_pb2 import Trade
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.model.decimals import (
+from exchange.model.notation.decimals import (
     INT64_MAX,
     decimal_of,
     decimal_places,
     parse_decimal,
     parse_units,
 )
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 from exchange.model.units import PRICE_DECIMALS
 
 __all__ = [

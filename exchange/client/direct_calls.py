@@ -24,7 +24,7 @@ from exchange.client.loop_thread import LoopThread
 from exchange.client.transport.caller import CLIENT_CLOSED
 from exchange.client.transport.retry import Attempts
 from exchange.client.transport.route import Line
-from exchange.model.shards import STALE_DIRECTORY
+from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.rpc.catalogue import rpc_of, stub_class
 
 R = TypeVar("R")

@@ -11,7 +11,7 @@ from google.protobuf.descriptor import FieldDescriptor
 
 from exchange.client.decimals import Number, decimal_of, price_units, quantity_units, scaled
 from exchange.model.enums import TrailUnit
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 from exchange.model.units import NOTIONAL_MAX
 
 QUANTITY, PRICE, STEP, NOTIONAL = "quantity", "price", "step", "notional"

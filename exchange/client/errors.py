@@ -30,7 +30,7 @@ from google.protobuf.message import DecodeError
 from google.rpc.error_details_pb2 import ErrorInfo, RetryInfo
 from google.rpc.status_pb2 import Status
 
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 
 DETAILS_KEY = "grpc-status-details-bin"
 DOMAIN = "lockstep.exchange"

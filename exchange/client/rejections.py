@@ -14,7 +14,7 @@ from exchange.client.display.methods import twin
 from exchange.client.errors import ClientError
 from exchange.client.messages import AccountLimits, ExecutionReport, Instrument, Portfolio
 from exchange.model.enums import ExecType
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.reject import TEXT
 from exchange.model.reject import RejectReason as R
 

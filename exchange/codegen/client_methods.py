@@ -12,7 +12,8 @@ from typing import Any
 from google.protobuf.descriptor import FieldDescriptor
 
 from exchange.codegen.declarations import Declaration, field_at
-from exchange.model import enums, perpetual
+from exchange.model import enums
+from exchange.model.money import perpetual
 
 SIGNATURE = re.compile(r"(\w+)\((.*)\)(?: -> (\w+)(\??))?")
 PARAMETER = re.compile(r"(\*?)(\w+)(?:@([\w.]+))?(?::(price|qty|money))?(?:(\?)|=(.+))?")

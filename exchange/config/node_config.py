@@ -25,8 +25,8 @@ from exchange.config.cluster_config import NODE_NAME, ClusterConfig, check_clust
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
-from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
-from exchange.model.editions import default_of, keys_of_table, parse_edition
+from exchange.model.venue.editions import default_of, keys_of_table, parse_edition
+from exchange.model.wire.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
 
 MEMBER_RATE = 10_000
 """Far above what members need, and an hour of it still fits into the memory of a node."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.model.dark import DarkIndication, DarkRules
+from exchange.model.market.dark import DarkIndication, DarkRules
 
 
 class DarkView(NamedTuple):

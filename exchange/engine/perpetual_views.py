@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from exchange.model.perpetual import RATE_SCALE, PerpetualTerms
+from exchange.model.money.perpetual import RATE_SCALE, PerpetualTerms
 from exchange.model.units import PRICE_MAX
 
 

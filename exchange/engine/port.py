@@ -24,12 +24,12 @@ from exchange.engine.risk_views import (
     TradeView,
 )
 from exchange.model.event import OrderState
-from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.record_store import StoredRecord
-from exchange.model.terms import NO_TERMS, OrderTerms
-from exchange.model.trade_record import TradeRecord
-from exchange.model.trading_rules import ScheduleStep, TradingRules
-from exchange.model.transfer import ObligationChanged
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.market.trading_rules import ScheduleStep, TradingRules
+from exchange.model.money.transfer import ObligationChanged
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
+from exchange.model.orders.trade_record import TradeRecord
+from exchange.model.store.record_store import StoredRecord
 
 REFERENCE = "reference"
 NATIVE = "native"
@@ -169,7 +169,7 @@ class Engine(Protocol):
         """How many orders are open, as `orders(0, 0, ..., live=True)` would list them."""
 
     def apply(self, entry: bytes) -> bytes:
-        """Apply one entry (`exchange.model.codec`), return its event batch.
+        """Apply one entry (`exchange.model.wire.codec`), return its event batch.
 
         Timers that are due at the entry's time fire first, then the commands, in order. An entry
         that is unreadable or whose log_index is not `applied_index + 1` changes nothing and gives

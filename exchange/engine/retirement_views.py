@@ -6,9 +6,9 @@ import msgspec
 
 from exchange.model.command import UNKNOWN_ID
 from exchange.model.layout import Layout
-from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX
-from exchange.model.records import ID_WINDOW
-from exchange.model.retirement import IdWindow
+from exchange.model.orders.retirement import IdWindow
+from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX
+from exchange.model.wire.records import ID_WINDOW
 
 
 class RetiredId(msgspec.Struct, frozen=True, gc=False):

@@ -6,7 +6,13 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from exchange.engine.risk_views import RiskView
-from exchange.model.risk import AccountLimits, FeeSchedule, MemberLimits, Restriction, RiskReference
+from exchange.model.money.risk import (
+    AccountLimits,
+    FeeSchedule,
+    MemberLimits,
+    Restriction,
+    RiskReference,
+)
 
 Ids = tuple[int, int, int]
 

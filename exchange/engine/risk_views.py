@@ -9,10 +9,16 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import NamedTuple
 
-from exchange.model.margin import MarginTerms, MarkChanged
-from exchange.model.matching_rules import MatchingRules, PriceBandChanged
-from exchange.model.risk import AccountLimits, FeeSchedule, MemberLimits, Restriction, RiskReference
-from exchange.model.runaway import RunawayLimits
+from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
+from exchange.model.market.runaway import RunawayLimits
+from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.money.risk import (
+    AccountLimits,
+    FeeSchedule,
+    MemberLimits,
+    Restriction,
+    RiskReference,
+)
 
 
 class BalanceView(NamedTuple):

@@ -9,21 +9,21 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.engine.port import Engine
-from exchange.feeds.account_history import AccountHistory
-from exchange.feeds.cadence import Cadence
-from exchange.feeds.directory import Directory
-from exchange.feeds.event_feed import EventFeed
-from exchange.feeds.executions import ExecutionFeed
-from exchange.feeds.history import History
-from exchange.feeds.indications import IndicationFeed
-from exchange.feeds.order_books import OrderBooks
-from exchange.feeds.read_scheduler import Turns
-from exchange.feeds.retired import RetiredWork
-from exchange.feeds.risk_notices import RiskNotices
-from exchange.feeds.status_feed import StatusFeed
-from exchange.feeds.trades import TradeFeed
-from exchange.model.batch import EventBatch
-from exchange.model.histories import forks
+from exchange.feeds.index.account_history import AccountHistory
+from exchange.feeds.index.history import History
+from exchange.feeds.index.retired import RetiredWork
+from exchange.feeds.market.indications import IndicationFeed
+from exchange.feeds.market.order_books import OrderBooks
+from exchange.feeds.market.status_feed import StatusFeed
+from exchange.feeds.market.trades import TradeFeed
+from exchange.feeds.members.executions import ExecutionFeed
+from exchange.feeds.members.risk_notices import RiskNotices
+from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.event_feed import EventFeed
+from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.store.histories import forks
 
 
 class Projections:

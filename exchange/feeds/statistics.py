@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 
 from exchange.engine.port import Engine
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import TradingDayChanged
-from exchange.model.event_scan import kinds_of
 from exchange.model.reject import RejectReason
 
 _DAY = kinds_of(TradingDayChanged)

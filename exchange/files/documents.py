@@ -16,7 +16,7 @@ from msgspec import inspect
 
 from exchange.errors import OperatorFault
 from exchange.files.text import read_text
-from exchange.model.spelling import choose, suggestion
+from exchange.model.notation.spelling import choose, suggestion
 
 T = TypeVar("T")
 _type_info: Callable[[Any], inspect.Type] = cache(inspect.type_info)

@@ -14,7 +14,7 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 from exchange.files.text import decode
-from exchange.model.spelling import folded
+from exchange.model.notation.spelling import folded
 
 NAMES_MAX = 500_000
 FILE_BYTES_MAX = 1 << 30

@@ -23,7 +23,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.files.safe_text import FORMULA_STARTS, cell_text
 from exchange.files.text import FILE_BYTES_MAX, decode, read_bytes
-from exchange.model.spelling import folded, suggestion
+from exchange.model.notation.spelling import folded, suggestion
 
 ROWS_MAX = 200_000
 COLUMNS_MAX = 256

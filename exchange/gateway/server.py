@@ -30,26 +30,26 @@ from exchange.gateway.policies.scale_guard import scale_guard
 from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.gateway.policies.sub_account_limits import SubAccountLimits
 from exchange.gateway.policies.sub_account_stops import SubAccountStops
-from exchange.gateway.services.access_servicer import AccessServicer
-from exchange.gateway.services.admin_servicer import AdminServicer
-from exchange.gateway.services.asset_servicer import AssetServicer
-from exchange.gateway.services.backup_servicer import BackupServicer
-from exchange.gateway.services.cluster_servicer import ClusterServicer
-from exchange.gateway.services.dark_servicer import DarkServicer
-from exchange.gateway.services.edition_servicer import EditionServicer
-from exchange.gateway.services.event_servicer import EventServicer, Replay
-from exchange.gateway.services.latency_servicer import LatencyServicer
-from exchange.gateway.services.ledger_servicer import LedgerServicer
-from exchange.gateway.services.margin_servicer import MarginServicer
-from exchange.gateway.services.matching_servicer import MatchingServicer
-from exchange.gateway.services.order_servicer import OrderServicer, SessionBounds
-from exchange.gateway.services.perpetual_servicer import PerpetualServicer
-from exchange.gateway.services.record_servicer import RecordServicer
-from exchange.gateway.services.risk_servicer import RiskServicer
-from exchange.gateway.services.runaway_servicer import RunawayServicer
-from exchange.gateway.services.runtime_servicer import RuntimeServicer
-from exchange.gateway.services.shard_servicer import ShardServicer
-from exchange.gateway.services.shard_transfer_servicer import ShardTransferServicer
+from exchange.gateway.services.access.access_servicer import AccessServicer
+from exchange.gateway.services.cluster.backup_servicer import BackupServicer
+from exchange.gateway.services.cluster.cluster_servicer import ClusterServicer
+from exchange.gateway.services.cluster.edition_servicer import EditionServicer
+from exchange.gateway.services.cluster.latency_servicer import LatencyServicer
+from exchange.gateway.services.market.admin_servicer import AdminServicer
+from exchange.gateway.services.market.dark_servicer import DarkServicer
+from exchange.gateway.services.market.matching_servicer import MatchingServicer
+from exchange.gateway.services.money.asset_servicer import AssetServicer
+from exchange.gateway.services.money.ledger_servicer import LedgerServicer
+from exchange.gateway.services.money.margin_servicer import MarginServicer
+from exchange.gateway.services.money.perpetual_servicer import PerpetualServicer
+from exchange.gateway.services.money.risk_servicer import RiskServicer
+from exchange.gateway.services.money.runaway_servicer import RunawayServicer
+from exchange.gateway.services.orders.order_servicer import OrderServicer, SessionBounds
+from exchange.gateway.services.runtime.event_servicer import EventServicer, Replay
+from exchange.gateway.services.runtime.record_servicer import RecordServicer
+from exchange.gateway.services.runtime.runtime_servicer import RuntimeServicer
+from exchange.gateway.services.shards.shard_servicer import ShardServicer
+from exchange.gateway.services.shards.shard_transfer_servicer import ShardTransferServicer
 from exchange.gateway.session.codec_choice import build_codec
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.access.credentials import Credentials

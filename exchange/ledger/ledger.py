@@ -20,10 +20,10 @@ from exchange.errors import InvariantViolation
 from exchange.ledger.accounts import FIRST, Kind, LedgerAccount, Place, Posting, Unit
 from exchange.ledger.postings import Terms, terms_of, transaction_of
 from exchange.ledger.reported_trades import ToldTrades
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of, trade_fingerprint
 from exchange.model.event import Event, InstrumentChanged, Trade
-from exchange.model.event_scan import kinds_of, trade_fingerprint
-from exchange.model.risk_event import (
+from exchange.model.money.risk_event import (
     CashAdjusted,
     PositionAdjusted,
     TradeBusted,

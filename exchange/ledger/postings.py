@@ -23,9 +23,9 @@ from typing import NamedTuple
 from exchange.ledger.accounts import Kind, Posting, Unit, money, security
 from exchange.model.enums import AssetClass
 from exchange.model.event import Event, OrderState, Trade
-from exchange.model.instrument import Instrument
-from exchange.model.perpetual import PaymentCause
-from exchange.model.risk_event import (
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import PaymentCause
+from exchange.model.money.risk_event import (
     CashAdjusted,
     PositionAdjusted,
     TradeBusted,

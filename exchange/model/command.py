@@ -1,8 +1,8 @@
 """Commands: what the log holds. Everything that changes the market is one of these.
 
-Frozen values, one class a kind; `exchange.model.codec` gives them bytes. Names are already resolved
-to ids by the gateway (0 = the name is unknown; the engine refuses it by name), prices are in 1e-9
-quote units, quantities in base units. The numbers of the kinds are frozen.
+Frozen values, one class a kind; `exchange.model.wire.codec` gives them bytes. Names are already
+resolved to ids by the gateway (0 = the name is unknown; the engine refuses it by name), prices are
+in 1e-9 quote units, quantities in base units. The numbers of the kinds are frozen.
 
 Who sent it stands in the record header (`session_id`), not in the content: a command that is
 repeated over another session is the same command (RULEBOOK R10.1).
@@ -14,23 +14,23 @@ from enum import IntEnum
 
 import msgspec
 
-from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
-from exchange.model.corporate_action import ApplyExDate, ExerciseOption, SplitInstrument
-from exchange.model.dark import SetDarkRules
-from exchange.model.histories import StartHistory
-from exchange.model.instrument import BASIC_FIELDS, Instrument
-from exchange.model.margin import SetMarginTerms, SetMarks
-from exchange.model.matching_rules import SetIpo, SetMatchingRules
-from exchange.model.perpetual import PerpetualCommand
-from exchange.model.quote_protection import SetQuoteProtection
-from exchange.model.record_store import DeleteRecord, PutRecord
-from exchange.model.retirement import RetirementCommand
-from exchange.model.risk_command import RiskCommand
-from exchange.model.rules_version import ActivateRules
-from exchange.model.runaway import SetRunawayLimits
-from exchange.model.shard_transfer import ShardCommand
-from exchange.model.terms import ChangedTerms, OrderTerms
-from exchange.model.transfer import SetObligations, SetWithdrawalHold, Transfer
+from exchange.model.market.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
+from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption, SplitInstrument
+from exchange.model.market.dark import SetDarkRules
+from exchange.model.market.instrument import BASIC_FIELDS, Instrument
+from exchange.model.market.matching_rules import SetIpo, SetMatchingRules
+from exchange.model.market.runaway import SetRunawayLimits
+from exchange.model.money.margin import SetMarginTerms, SetMarks
+from exchange.model.money.perpetual import PerpetualCommand
+from exchange.model.money.risk_command import RiskCommand
+from exchange.model.money.transfer import SetObligations, SetWithdrawalHold, Transfer
+from exchange.model.orders.quote_protection import SetQuoteProtection
+from exchange.model.orders.retirement import RetirementCommand
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
+from exchange.model.store.histories import StartHistory
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.shard_transfer import ShardCommand
+from exchange.model.versions.rules_version import ActivateRules
 
 
 class CommandKind(IntEnum):

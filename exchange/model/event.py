@@ -14,7 +14,7 @@ from enum import IntEnum
 
 import msgspec
 
-from exchange.model.auction_event import (
+from exchange.model.market.auction_event import (
     AuctionExtended,
     BreakerTripped,
     ClosingPrice,
@@ -26,27 +26,27 @@ from exchange.model.auction_event import (
     Uncrossed,
     VolatilityInterrupted,
 )
-from exchange.model.corporate_action import (
+from exchange.model.market.corporate_action import (
     InstrumentSplit,
     LastPriceAdjusted,
     OptionExercised,
     PositionLimitAdjusted,
 )
-from exchange.model.dark import DarkEvent
-from exchange.model.histories import HistoryStarted
-from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
-from exchange.model.matching_rules import IpoChanged, MatchingRulesChanged, PriceBandChanged
-from exchange.model.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
-from exchange.model.perpetual import PerpetualEvent
-from exchange.model.quote_protection import QuoteProtectionChanged
-from exchange.model.record_store import RecordChanged
-from exchange.model.retirement import RetirementEvent
-from exchange.model.risk_event import RiskEvent
-from exchange.model.rules_version import RulesActivated
-from exchange.model.runaway import RunawayAlert, RunawayLimitsChanged
-from exchange.model.terms import OrderTerms
-from exchange.model.transfer import ObligationChanged, WithdrawalHoldChanged
+from exchange.model.market.dark import DarkEvent
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.market.matching_rules import IpoChanged, MatchingRulesChanged, PriceBandChanged
+from exchange.model.market.runaway import RunawayAlert, RunawayLimitsChanged
+from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
+from exchange.model.money.perpetual import PerpetualEvent
+from exchange.model.money.risk_event import RiskEvent
+from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
+from exchange.model.orders.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
+from exchange.model.orders.quote_protection import QuoteProtectionChanged
+from exchange.model.orders.retirement import RetirementEvent
+from exchange.model.orders.terms import OrderTerms
+from exchange.model.store.histories import HistoryStarted
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.versions.rules_version import RulesActivated
 
 
 class EventKind(IntEnum):

@@ -1,8 +1,8 @@
 """Byte layouts as tables: how one record becomes bytes and back.
 
-The machinery; the tables themselves are `exchange.model.records`. All numbers are little-endian and
-unaligned. The bytes of a record are, each group in the order of its class: the fixed fields, the
-nested records, the lists of nested records, the strings.
+The machinery; the tables themselves are `exchange.model.wire.records`. All numbers are
+little-endian and unaligned. The bytes of a record are, each group in the order of its class: the
+fixed fields, the nested records, the lists of nested records, the strings.
 
 | type      | bytes  | meaning                                                          |
 |-----------|--------|------------------------------------------------------------------|
@@ -35,9 +35,9 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from exchange.model.record_store import VALUE_BYTES_MAX
-from exchange.model.rules_version import RULES_9
+from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.units import CL_ORD_ID_MAX, NAME_MAX, TEXT_MAX
+from exchange.model.versions.rules_version import RULES_9
 
 FIXED_CODES = {
     "u8": "B",

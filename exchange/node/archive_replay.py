@@ -21,8 +21,8 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.config.node_config import RetentionConfig
 from exchange.engine.build import AUTO, build_engine
 from exchange.errors import ClientFault
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import BatchStatus
 from storage.archive import archived, lower_priority
 from storage.child import child_environment
 from storage.data_directory import LOG_DATABASES, archive_path, environment_paths

@@ -11,7 +11,7 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.rpc.access.permissions import Permission, denied
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe

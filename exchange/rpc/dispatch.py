@@ -27,8 +27,8 @@ from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode, aio
 
 from exchange.errors import InvariantViolation, NotServing, Overloaded, invalid
-from exchange.model.price_scale import PRICE_SCALES_KEY
-from exchange.model.shards import ROUTING_KEY
+from exchange.model.notation.price_scale import PRICE_SCALES_KEY
+from exchange.model.store.shards import ROUTING_KEY
 from exchange.rpc.access.access_log import ORIGIN, AccessLog, Origin
 from exchange.rpc.access.auth import PEER_KEY, AuthContext, Authenticator, Metadata
 from exchange.rpc.access.callers import Caller, Callers

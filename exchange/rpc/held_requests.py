@@ -18,7 +18,7 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.records import Records
+from exchange.feeds.refdata.records import Records
 from exchange.rpc.access.identities import APPROVALS, POLICIES, Identities, hash_secret
 from exchange.rpc.access.permissions import SERVICE
 from exchange.rpc.access.principal import Principal

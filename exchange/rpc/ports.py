@@ -8,11 +8,11 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from exchange.engine.capture import Captured
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError, NotServing
-from exchange.feeds.directory import Directory
 from exchange.feeds.projections import Projections
+from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.statistics import Statistics
 from exchange.ledger.ledger import Ledger
-from exchange.model.batch import EventBatch, Outcome
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.sequencer.latency import Latencies
 
 T = TypeVar("T")

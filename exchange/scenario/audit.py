@@ -17,7 +17,7 @@ from collections.abc import Iterator
 
 from exchange.model.enums import OrdStatus, Phase, Side
 from exchange.model.event import InstrumentChanged, LevelChanged, OrderState, Trade
-from exchange.model.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
+from exchange.model.money.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
 from exchange.scenario.venue import Venue
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from decimal import Decimal
 
-from exchange.model.decimals import decimal_places, decimal_text, parse_units, trimmed_text
-from exchange.model.perpetual import RATE_DECIMALS
-from exchange.model.price_scale import PriceScale
+from exchange.model.money.perpetual import RATE_DECIMALS
+from exchange.model.notation.decimals import decimal_places, decimal_text, parse_units, trimmed_text
+from exchange.model.notation.price_scale import PriceScale
 from exchange.scenario.faults import StatementFault
 
 _NUMBER = re.compile(r"-?[0-9]{1,40}(\.[0-9]{1,40})?")

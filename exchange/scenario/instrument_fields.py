@@ -24,7 +24,7 @@ from exchange.model.enums import (
     ShortSaleRule,
     StpMode,
 )
-from exchange.model.instrument import (
+from exchange.model.market.instrument import (
     BASIC_FIELDS,
     NO_BOND,
     NO_OPTION,
@@ -34,7 +34,7 @@ from exchange.model.instrument import (
     TickBand,
     mask_of,
 )
-from exchange.model.price_scale import PriceScale, tick_rows
+from exchange.model.notation.price_scale import PriceScale, tick_rows
 from exchange.model.units import (
     CASH_DECIMALS,
     LARGE_QTY_MAX,

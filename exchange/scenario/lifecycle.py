@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from exchange.engine.port import Engine, PositionView
-from exchange.model.codec import encode_command
 from exchange.model.command import Command
-from exchange.model.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.enums import AssetClass, OptionType
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
-from exchange.model.transfer import OUTSIDE, Transfer, TransferLeg
+from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.transfer import OUTSIDE, Transfer, TransferLeg
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.wire.codec import encode_command
 
 Signature = Callable[[], tuple[str, str]]
 """Gives the request id and the operator of the next command."""

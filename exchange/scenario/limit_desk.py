@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from exchange.model.command import UNKNOWN_ID
 from exchange.model.event import Event
-from exchange.model.risk import Restriction, RiskReference
-from exchange.model.risk_command import (
+from exchange.model.money.risk import Restriction, RiskReference
+from exchange.model.money.risk_command import (
     Restrict,
     SetAccountLimits,
     SetRiskReference,

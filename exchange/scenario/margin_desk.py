@@ -5,15 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from exchange.model.command import Command
-from exchange.model.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.enums import KillScope
 from exchange.model.event import AdminRejected, Event
-from exchange.model.instrument import Instrument
-from exchange.model.margin import MarginTerms, ScenarioPrice, SetMarginTerms, SetMarks, SuppliedMark
-from exchange.model.matching_rules import MatchingRules, SetIpo, SetMatchingRules
-from exchange.model.price_scale import PriceScale
-from exchange.model.runaway import RunawayLimits, SetRunawayLimits
-from exchange.model.transfer import Obligation, SetObligations
+from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.market.runaway import RunawayLimits, SetRunawayLimits
+from exchange.model.money.margin import (
+    MarginTerms,
+    ScenarioPrice,
+    SetMarginTerms,
+    SetMarks,
+    SuppliedMark,
+)
+from exchange.model.money.transfer import Obligation, SetObligations
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario import lifecycle
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
-from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
 from exchange.model.command import UNKNOWN_ID
-from exchange.model.dark import SetDarkRules, default_dark_rules
 from exchange.model.enums import AssetClass, BreakerScope, Phase
 from exchange.model.event import Event
-from exchange.model.price_scale import PriceScale
-from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules, default_rules
+from exchange.model.market.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
+from exchange.model.market.dark import SetDarkRules, default_dark_rules
+from exchange.model.market.trading_rules import DayEnd, ScheduleStep, TradingRules, default_rules
+from exchange.model.notation.price_scale import PriceScale
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import basis_points, number_of

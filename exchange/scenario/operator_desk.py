@@ -21,11 +21,11 @@ from exchange.model.command import (
     SetPhase,
     UpdateInstrument,
 )
-from exchange.model.corporate_action import SplitInstrument
 from exchange.model.enums import AssetClass, KillScope, Phase, Side
 from exchange.model.event import AdminAccepted, Event
-from exchange.model.price_scale import PriceScale
-from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.market.corporate_action import SplitInstrument
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
+from exchange.model.notation.price_scale import PriceScale
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import (

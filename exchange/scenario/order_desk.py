@@ -20,9 +20,9 @@ from exchange.model.command import (
 )
 from exchange.model.enums import OrderFlag, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Event
-from exchange.model.identity import REUSE_ID
-from exchange.model.price_scale import PriceScale
-from exchange.model.terms import NO_TERMS, NOTHING_CHANGED
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.identity import REUSE_ID
+from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import NotSupportedFault, StatementFault
 from exchange.scenario.instrument_fields import number_of

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from exchange.model.command import UNKNOWN_ID
 from exchange.model.event import Event
-from exchange.model.perpetual import (
+from exchange.model.money.perpetual import (
     MarginMode,
     MarginTier,
     MoveMargin,

@@ -12,16 +12,16 @@ from collections.abc import Sequence
 
 from exchange.model import event as e
 from exchange.model.command import CommandKind
-from exchange.model.dark import is_dark
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import CancelReason, OrdStatus, PegType, Phase, Side, TrailUnit
 from exchange.model.event import Event, EventKind, OrderState
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.dark import is_dark
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.retirement import RetiredRetry
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import RetiredRetry
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.terms import OrderTerms
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import decimals_of
 from exchange.scenario.names import OrderNames

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from exchange.model import auction_event as ae
-from exchange.model.dark import DarkCrossed, DarkIndication
 from exchange.model.enums import BreakerScope, ClosingPriceSource, Side
 from exchange.model.event import Event
-from exchange.model.matching_rules import PriceBandChanged
+from exchange.model.market import auction_event as ae
+from exchange.model.market.dark import DarkCrossed, DarkIndication
+from exchange.model.market.matching_rules import PriceBandChanged
 from exchange.scenario.statement import Words
 
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from exchange.model.corporate_action import InstrumentSplit, OptionExercised
-from exchange.model.decimals import decimal_text
 from exchange.model.event import Event
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.risk import MarginCallStatus
-from exchange.model.risk_event import MarginCall, VariationSettled
-from exchange.model.runaway import RunawayAlert, RunawayMeasure
+from exchange.model.market.corporate_action import InstrumentSplit, OptionExercised
+from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.risk import MarginCallStatus
+from exchange.model.money.risk_event import MarginCall, VariationSettled
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.parties import Parties
 from exchange.scenario.statement import Words

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from exchange.engine.perpetual_views import PerpetualView, WalletView
 from exchange.engine.port import Engine
-from exchange.model.decimals import decimal_text
 from exchange.model.event import Event
-from exchange.model.instrument import Instrument
-from exchange.model.perpetual import (
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import (
     FundingFixed,
     LeverageChanged,
     MarginMode,
@@ -15,7 +14,8 @@ from exchange.model.perpetual import (
     PaymentCause,
     PerpetualChanged,
 )
-from exchange.model.risk_event import VariationSettled
+from exchange.model.money.risk_event import VariationSettled
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import rate_text
 from exchange.scenario.faults import StatementFault

@@ -9,9 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from exchange.model.event import Event
-from exchange.model.price_scale import PriceScale
-from exchange.model.quote_protection import QuoteProtection, SetQuoteProtection
-from exchange.model.risk import (
+from exchange.model.money.risk import (
     FIXED_FEE_DECIMALS,
     AccountFlag,
     AccountLimits,
@@ -21,7 +19,7 @@ from exchange.model.risk import (
     MemberLimits,
     Restriction,
 )
-from exchange.model.risk_command import (
+from exchange.model.money.risk_command import (
     AdjustCash,
     AdjustPosition,
     EmergencyClose,
@@ -30,13 +28,15 @@ from exchange.model.risk_command import (
     SetFeeSchedule,
     SetMemberLimits,
 )
-from exchange.model.transfer import (
+from exchange.model.money.transfer import (
     OUTSIDE,
     SetWithdrawalHold,
     Transfer,
     TransferLeg,
     WithdrawalHold,
 )
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.quote_protection import QuoteProtection, SetQuoteProtection
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import StatementFault

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from exchange.engine.port import LevelView, OrderView
 from exchange.engine.risk_views import BalanceView
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import OrdStatus, Side
 from exchange.model.event import OrderState
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import normal

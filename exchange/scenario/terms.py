@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 
 from exchange.model.enums import PegType, TrailUnit
-from exchange.model.price_scale import PriceScale
-from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import to_integer, to_price
 from exchange.scenario.faults import StatementFault

@@ -13,12 +13,12 @@ from collections.abc import Sequence
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.errors import check
-from exchange.model.codec import BatchStatus, decode_batch, encode_command, encode_entry
 from exchange.model.command import Command
 from exchange.model.event import Event
-from exchange.model.instrument import Instrument
 from exchange.model.layout import CodecError
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.model.wire.codec import BatchStatus, decode_batch, encode_command, encode_entry
 from exchange.scenario.faults import StatementFault
 
 START_NS = 1_767_571_200_000_000_000

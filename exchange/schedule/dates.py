@@ -15,7 +15,7 @@ from contextlib import suppress
 from datetime import date
 from functools import lru_cache
 
-from exchange.model.spelling import folded
+from exchange.model.notation.spelling import folded
 from exchange.schedule.faults import TimeFault
 
 ORDERS = ("dmy", "mdy")

@@ -12,8 +12,8 @@ from exchange.errors import OperatorFault
 from exchange.files.documents import convert, parse
 from exchange.files.text import decode
 from exchange.model.enums import AssetClass, Phase
-from exchange.model.spelling import choose
-from exchange.model.trading_rules import ScheduleStep
+from exchange.model.market.trading_rules import ScheduleStep
+from exchange.model.notation.spelling import choose
 from exchange.schedule.faults import ScheduleFault, TimeFault
 from exchange.schedule.moments import (
     parse_length,

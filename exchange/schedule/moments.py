@@ -20,7 +20,7 @@ from fractions import Fraction
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
 from exchange.errors import invalid
-from exchange.model.trading_rules import MINUTE_NS
+from exchange.model.market.trading_rules import MINUTE_NS
 from exchange.model.units import NS_PER_S, TIMESTAMP_MAX_NS
 from exchange.schedule.dates import ORDERS, readings, split_time
 from exchange.schedule.dates import parse_date as parse_date  # noqa: PLC0414 - released

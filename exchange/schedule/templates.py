@@ -20,7 +20,7 @@ from datetime import time, timedelta
 from typing import NamedTuple
 
 from exchange.model.enums import Phase
-from exchange.model.trading_rules import MINUTE_NS, ScheduleStep
+from exchange.model.market.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import HOUR_NS, local_moment, zone_of
 from exchange.schedule.sessions import ALWAYS, CalendarSessions, TradingSession

@@ -13,8 +13,8 @@ from exchange.engine.reference.control.schedule_validation import (
 )
 from exchange.model.enums import Phase
 from exchange.model.layout import LIST_MAX
+from exchange.model.market.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.model.reject import TEXT, RejectReason
-from exchange.model.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import show_moment
 from exchange.schedule.templates import Plan

@@ -16,8 +16,8 @@ import msgspec
 
 from exchange.engine.port import Engine
 from exchange.errors import check
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import BatchStatus
 from exchange.sequencer.ports import ReplicatedLog
 from exchange.sequencer.sequencer import Draft
 

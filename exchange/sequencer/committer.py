@@ -25,7 +25,7 @@ from typing import NamedTuple, TypeVar
 
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError, NotServing
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from exchange.sequencer.applier import Applied, Applier
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Draft, Sequencer

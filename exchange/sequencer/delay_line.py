@@ -13,7 +13,7 @@ from itertools import zip_longest
 import msgspec
 
 from exchange.model.command import CommandKind
-from exchange.model.records import COMMANDS
+from exchange.model.wire.records import COMMANDS
 from exchange.sequencer.submission import Submission
 
 DELAY_US_MAX = 100_000

@@ -12,9 +12,9 @@ from typing import Final, NamedTuple, Protocol
 
 from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation, check
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus, decode_entry_head
+from exchange.model.batches.batch import EventBatch
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import BatchStatus, decode_entry_head
 from exchange.sequencer.ports import Journal
 
 NOT_OF_ONE_COPY: Final = (

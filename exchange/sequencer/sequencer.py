@@ -16,9 +16,14 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.errors import ClientFault, Overloaded
-from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX, command_kinds, encode_entry
 from exchange.model.command import LOWERS_RISK
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.model.wire.codec import (
+    ENTRY_BYTES_MAX,
+    ENTRY_COMMANDS_MAX,
+    command_kinds,
+    encode_entry,
+)
 from exchange.sequencer.delay_line import DelayLine
 from exchange.sequencer.submission import Submission
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from exchange.errors import ExchangeError
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import CommandKind
 
 _LAST_ORDER_KIND = CommandKind.REPLACE_ORDER_WITH_TERMS.value

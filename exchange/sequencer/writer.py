@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable
 
 from exchange.errors import ExchangeError, NotLeader, NotServing, OutcomeUnknown
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Draft, Sequencer
 from exchange.sequencer.submission import Submission

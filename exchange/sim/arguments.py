@@ -10,13 +10,13 @@ from enum import IntEnum, IntFlag
 from numbers import Integral
 from typing import Any
 
-from exchange.model.decimals import (
+from exchange.model.enums import OrderFlag, Side, TimeInForce
+from exchange.model.notation.decimals import (
     parse_decimal,
     parse_units,
 )
-from exchange.model.enums import OrderFlag, Side, TimeInForce
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import choose, suggestion
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import choose, suggestion
 from exchange.model.units import CASH_DECIMALS, CL_ORD_ID_MAX, NS_PER_S
 
 Number = int | float | str | Decimal

@@ -14,11 +14,11 @@ from numpy.typing import NDArray
 
 from exchange.files.extras import install_hint
 from exchange.model import command as c
-from exchange.model import event_columns
-from exchange.model.batch import EventBatch
+from exchange.model.batches import event_columns
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import OrdType
 from exchange.model.event import Trade
-from exchange.model.terms import ChangedTerms
+from exchange.model.orders.terms import ChangedTerms
 from exchange.sim.columns import NO_ID, Action, Integers, Table
 from exchange.sim.directory import Directory
 from exchange.sim.log import Log

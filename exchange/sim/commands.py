@@ -8,21 +8,21 @@ from typing import Any
 
 from exchange.model import enums
 from exchange.model.command import NewOrder
-from exchange.model.decimals import decimal_places
 from exchange.model.enums import OrdType, TrailUnit
-from exchange.model.field_ranges import REQUIREMENTS
-from exchange.model.instrument import (
+from exchange.model.market.field_ranges import REQUIREMENTS
+from exchange.model.market.instrument import (
     INSTRUMENT_FIELDS,
     Instrument,
     OptionTerms,
     TickBand,
     default_max_qty,
 )
-from exchange.model.price_scale import PriceScale
-from exchange.model.risk import DISPLAY_DECIMALS, AccountFlag, AccountLimits, AccountType
-from exchange.model.rules_version import NEWEST_RULES
-from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.money.risk import DISPLAY_DECIMALS, AccountFlag, AccountLimits, AccountType
+from exchange.model.notation.decimals import decimal_places
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import QTY_DECIMALS_MAX
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.sim import arguments as a
 from exchange.sim.directory import Listing, Units
 

@@ -7,9 +7,9 @@ from functools import lru_cache, partial
 from typing import NamedTuple
 
 from exchange.engine.port import Engine
-from exchange.model.instrument import NAME_PATTERN, Account, Instrument, Member
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import suggestion
+from exchange.model.market.instrument import NAME_PATTERN, Account, Instrument, Member
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import suggestion
 from exchange.sim.arguments import Memo, positive
 
 

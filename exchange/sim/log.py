@@ -11,14 +11,14 @@ from msgspec.structs import astuple, replace
 
 from exchange.engine.port import Engine
 from exchange.errors import check
-from exchange.model import event_scan
-from exchange.model.batch import EventBatch
-from exchange.model.codec import ENTRY_COMMANDS_MAX, encode_command, encode_entry
+from exchange.model.batches import event_scan
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import Command, CreateAccount, CreateMember
 from exchange.model.event import AccountChanged, AdminRejected, InstrumentChanged, MemberChanged
-from exchange.model.field_ranges import REQUIREMENTS
-from exchange.model.records import COMMAND_KIND
+from exchange.model.market.field_ranges import REQUIREMENTS
 from exchange.model.reject import TEXT, RejectReason
+from exchange.model.wire.codec import ENTRY_COMMANDS_MAX, encode_command, encode_entry
+from exchange.model.wire.records import COMMAND_KIND
 from exchange.sim import native
 from exchange.sim.arguments import FLAGS, SIDES, TIFS
 from exchange.sim.directory import Directory

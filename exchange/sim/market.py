@@ -12,10 +12,10 @@ from exchange.engine.port import ENGINE_NAMES, Engine, InstrumentView, OrderView
 from exchange.files.extras import install_hint
 from exchange.model import command as c
 from exchange.model.enums import Phase, Side
-from exchange.model.instrument import Instrument
-from exchange.model.risk import FIXED_FEE_DECIMALS, CashDirection, FeeSchedule
-from exchange.model.risk_command import AdjustCash, SetAccountLimits, SetFeeSchedule
-from exchange.model.terms import NO_TERMS, NOTHING_CHANGED
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import FIXED_FEE_DECIMALS, CashDirection, FeeSchedule
+from exchange.model.money.risk_command import AdjustCash, SetAccountLimits, SetFeeSchedule
+from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED
 from exchange.scenario.venue import START_NS
 from exchange.sim import arguments as a
 from exchange.sim import commands, native

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import astuple, replace
 
 from exchange.engine.perpetual_views import PerpetualView
-from exchange.model import perpetual as p
-from exchange.model.decimals import decimal_of
+from exchange.model.money import perpetual as p
+from exchange.model.notation.decimals import decimal_of
 from exchange.sim import arguments as a
 from exchange.sim.log import OPERATOR, Log
 from exchange.sim.results import CASH, Quantity, Result

@@ -9,15 +9,15 @@ from typing import Any, Generic, NamedTuple, TypeVar
 import msgspec
 
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import COMMAND_NO_TIMER, event_at
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import OrdStatus
 from exchange.model.layout import FIXED_CODES, Layout
-from exchange.model.price_scale import PriceScale
-from exchange.model.records import EVENTS
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.retirement import RetiredRetry
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import RetiredRetry
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.wire.codec import COMMAND_NO_TIMER, event_at
+from exchange.model.wire.records import EVENTS
 from exchange.sim import native
 from exchange.sim.directory import Directory
 

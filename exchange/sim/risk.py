@@ -7,12 +7,18 @@ from decimal import Decimal
 from typing import Any
 
 from exchange.model.command import Command
-from exchange.model.corporate_action import ExerciseOption
 from exchange.model.enums import KillScope
-from exchange.model.margin import MarginTerms, ScenarioPrice, SetMarginTerms, SetMarks, SuppliedMark
-from exchange.model.matching_rules import MatchingRules, SetIpo, SetMatchingRules
-from exchange.model.runaway import RunawayLimits, SetRunawayLimits
-from exchange.model.transfer import Obligation, SetObligations
+from exchange.model.market.corporate_action import ExerciseOption
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.market.runaway import RunawayLimits, SetRunawayLimits
+from exchange.model.money.margin import (
+    MarginTerms,
+    ScenarioPrice,
+    SetMarginTerms,
+    SetMarks,
+    SuppliedMark,
+)
+from exchange.model.money.transfer import Obligation, SetObligations
 from exchange.scenario import lifecycle
 from exchange.sim import arguments as a
 from exchange.sim.log import OPERATOR, Log

@@ -11,9 +11,9 @@ from functools import partial
 
 from exchange.client import AsyncClient, ClientError
 from exchange.files.tables import refuse
-from exchange.model.findings import some_of
-from exchange.model.margin import ROWS_MAX
-from exchange.model.rules_version import RULES_9
+from exchange.model.money.margin import ROWS_MAX
+from exchange.model.venue.findings import some_of
+from exchange.model.versions.rules_version import RULES_9
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.clearing import plan_clearing
 from exchange.venue.document import Source, Venue

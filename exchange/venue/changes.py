@@ -10,10 +10,10 @@ from typing import Any, TypeVar
 from exchange.client import AsyncClient
 from exchange.client.messages import Message
 from exchange.errors import ClientFault
-from exchange.model.field_ranges import REQUIREMENTS
-from exchange.model.instrument import Instrument
-from exchange.model.rules_version import RULES_10
-from exchange.model.spelling import suggestion
+from exchange.model.market.field_ranges import REQUIREMENTS
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.spelling import suggestion
+from exchange.model.versions.rules_version import RULES_10
 from exchange.venue.fields import UNSCALED, FieldError, Scale, Values, differences, fill
 from exchange.venue.listing_values import ListingValues
 from exchange.venue.state import State

@@ -16,9 +16,9 @@ from google.protobuf.message import Message
 
 from exchange.client.decimals import decimal_of, scaled
 from exchange.files.safe_text import cell_text
-from exchange.model.decimals import decimal_text
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import choose, suggestion
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import choose, suggestion
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX, PRICE_DECIMALS
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_bound, parse_length, show_length, show_moment

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from exchange.client import decimal_of, instrument
 from exchange.client import messages as pb
 from exchange.client.decimals import decimal_places
-from exchange.feeds.directory import Directory
-from exchange.model.dark import DarkRules
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import AssetClass, InstrumentStatus, Standing
-from exchange.model.instrument import Instrument, Member, default_max_qty
-from exchange.model.price_scale import PriceScale
-from exchange.model.trading_rules import BREAKER_LEVELS, TradingRules
+from exchange.model.market.dark import DarkRules
+from exchange.model.market.instrument import Instrument, Member, default_max_qty
+from exchange.model.market.trading_rules import BREAKER_LEVELS, TradingRules
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import LARGE_QTY_MAX, QTY_DECIMALS_MAX
 from exchange.rpc.translate.admin import instrument_of
 from exchange.rpc.translate.risk import fee_schedule_of

@@ -16,10 +16,10 @@ import msgspec
 
 from exchange.client import AsyncClient, decimal_of
 from exchange.client import messages as pb
-from exchange.feeds.records import decode_record
-from exchange.model import former_terms
-from exchange.model.decimals import parse_decimal
-from exchange.model.instrument import Instrument
+from exchange.feeds.refdata.records import decode_record
+from exchange.model.market import former_terms
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import parse_decimal
 from exchange.venue.fields import FieldError, Scale, Values, dump
 
 NAMESPACE = "venue.listing"

@@ -8,7 +8,7 @@ from exchange.client import AsyncClient, RefusedError
 from exchange.client import messages as pb
 from exchange.errors import ClientFault
 from exchange.model.enums import AssetClass
-from exchange.model.perpetual import PerpetualTerms
+from exchange.model.money.perpetual import PerpetualTerms
 from exchange.rpc.translate.perpetuals import changed_terms, describe_numbers
 from exchange.venue.changes import Changes, Stage, existing, merged
 from exchange.venue.fields import FieldError, Values, dump

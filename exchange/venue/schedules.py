@@ -8,7 +8,7 @@ from functools import partial
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.model.enums import AssetClass, InstrumentStatus
-from exchange.model.spelling import choose
+from exchange.model.notation.spelling import choose
 from exchange.schedule.document import FORMAT, Document
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import show_moment

@@ -13,13 +13,13 @@ import msgspec
 
 from exchange.client import AsyncClient, ClientError, decimal_of
 from exchange.client import messages as pb
-from exchange.feeds.records import decode_record
-from exchange.model.dark import default_dark_rules
-from exchange.model.editions import Value, default_of, implied_edition, parse_edition
-from exchange.model.rules_version import NEWEST_RULES, RULES_10
-from exchange.model.stored_format import decode_stored
-from exchange.model.trading_rules import ScheduleStep, default_rules
-from exchange.model.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, SETTINGS
+from exchange.feeds.refdata.records import decode_record
+from exchange.model.market.dark import default_dark_rules
+from exchange.model.market.trading_rules import ScheduleStep, default_rules
+from exchange.model.venue.editions import Value, default_of, implied_edition, parse_edition
+from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, SETTINGS
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
+from exchange.model.versions.stored_format import decode_stored
 from exchange.schedule.document import document_of
 from exchange.schedule.moments import show_moment
 from exchange.schedule.templates import Plan

@@ -10,7 +10,7 @@ from contextlib import suppress
 import msgspec
 
 from exchange.client import AuthenticationError
-from exchange.feeds.records import Record, Records
+from exchange.feeds.refdata.records import Record, Records
 from exchange.rpc.access.auth import TokenAuthenticator
 from exchange.rpc.access.identities import KEYS, USERS, Credential, User, hash_secret
 from exchange.rpc.access.key_auth import KeyAuthenticator

@@ -16,18 +16,18 @@ from collections import Counter
 from msgspec.structs import replace
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession, CreateInstrument, CreateMember, OpenSession
-from exchange.model.risk import FeeSchedule
-from exchange.model.risk_command import AdjustPosition, SetFeeSchedule
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.money.risk_command import AdjustPosition, SetFeeSchedule
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing.bookkeeper import BACKLOG_BYTES
 from exchange.services.clearing.books.engine_balances import compare
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.tables import MIGRATIONS
 from exchange.services.clearing.fold import fold
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 from tests.recorder import ABC, buy, sell
 
 MEMBERS, PER_ENTRY = range(1, 1001), 50

@@ -22,17 +22,17 @@ from itertools import groupby
 from pathlib import Path
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CancelOrder, NewOrder
 from exchange.model.enums import OrderFlag, OrdType, StpMode, TimeInForce
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.recorder import BLOCK_RECORDS
 from exchange.services.audit.schema import MIGRATIONS
 from exchange.services.audit.trail import TrailWriter
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market

@@ -22,12 +22,12 @@ from msgspec.structs import replace
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.engine.build import AUTO, build_engine
-from exchange.feeds.directory import Directory
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.feeds.market.public_market import MarketImage
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CreateInstrument, CreateMember, OpenSession
 from exchange.model.enums import OrderFlag, Side, TimeInForce
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.audit import recorder
 from exchange.services.audit import schema as audit_schema
 from exchange.services.audit.blocks import Block
@@ -50,9 +50,9 @@ from exchange.services.orders import schema as orders_schema
 from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.fold import write_page
 from exchange.services.runtime import Position
+from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.files import open_store
-from exchange.services.runtime.local_cache import LocalCache
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance import watcher
 from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 from exchange.engine.build import AUTO, BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE, REFERENCE
-from exchange.model.codec import (
+from exchange.model.wire.codec import (
     command_records,
     decode_batch,
     decode_command,

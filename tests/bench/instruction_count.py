@@ -14,8 +14,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from exchange.model.codec import command_records, decode_command, encode_command, encode_entry
-from exchange.model.retirement import IdWindow, SetIdWindow
+from exchange.model.orders.retirement import IdWindow, SetIdWindow
+from exchange.model.wire.codec import command_records, decode_command, encode_command, encode_entry
 from tests.bench.option_workload import OptionWorkload
 from tests.bench.risk_workload import RiskWorkload
 from tests.bench.workload import PlainWorkload

@@ -11,10 +11,10 @@ from chaos.clients.load import SYMBOLS
 from chaos.rig.cluster import Cluster
 from exchange.engine.build import build_engine
 from exchange.engine.port import NATIVE
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import StpMode
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.node.cluster.status import resident_bytes
 from tests.recorder import Recorder, buy, cancel, sell
 

@@ -16,14 +16,14 @@ from exchange.api.v1.market_data_service_pb2 import SubscribeOrderBookRequest
 from exchange.api.v1.order_service_pb2 import OrderSessionRequest, OrderSessionResponse
 from exchange.client import cancel_order, new_order
 from exchange.engine.build import build_engine
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.enums import ExecType
-from exchange.model.event_scan import NATIVE_SCAN
 from exchange.services.marketdata import tape
 from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.files import LocalFiles
-from exchange.services.runtime.local_cache import LocalCache
 from tests.bench.served_node import MID_TICKS, SYMBOL, TICK, served_node
 from tests.bench.workload import PlainWorkload
 

@@ -11,9 +11,9 @@ from __future__ import annotations
 import random
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model.codec import encode_command, encode_entry
 from exchange.model.command import Command, SetPhase
 from exchange.model.enums import Phase
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.bench.workload import BATCH, NS_PER_ENTRY, Tape
 from tests.properties.special_trader import SpecialTrader
 from tests.recorder import Recorder

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from exchange.model.command import Command, NewOrder
 from exchange.model.enums import AssetClass, ExerciseStyle, OptionType
-from exchange.model.instrument import Instrument, OptionTerms
-from exchange.model.transfer import OUTSIDE, Transfer, TransferLeg
+from exchange.model.market.instrument import Instrument, OptionTerms
+from exchange.model.money.transfer import OUTSIDE, Transfer, TransferLeg
 from tests.bench.risk_workload import RiskWorkload
 from tests.bench.workload import MID_TICKS, START_NS, TICK
 

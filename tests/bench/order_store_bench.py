@@ -20,17 +20,17 @@ from msgspec.structs import replace
 
 from exchange.api.v1.order_history_service_pb2 import DisplayTerms, ListFillsRequest
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, encode_event
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, OrdStatus
+from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.services.orders import queries
 from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.fold import write_page
 from exchange.services.orders.messages import Messages
 from exchange.services.orders.paging import Window
 from exchange.services.orders.schema import MIGRATIONS
-from exchange.services.runtime.order_history import displayed
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.peers.order_history import displayed
+from exchange.services.runtime.state.store import Store
 from tests.bench.figures import Report
 
 PAGE_ORDERS, FILLS, PRICE = 2500, 100, 100 * 10**9

@@ -17,11 +17,11 @@ from exchange.api.v1.margin_service_pb2 import Mark
 from exchange.client import AsyncClient
 from exchange.config.node_config import NodeConfig
 from exchange.engine.build import AUTO, build_engine
-from exchange.model import perpetual as p
 from exchange.model.command import CreateAccount
 from exchange.model.enums import AssetClass, Side
-from exchange.model.margin import SetMarks, SuppliedMark
-from exchange.model.risk_command import AdjustCash
+from exchange.model.money import perpetual as p
+from exchange.model.money.margin import SetMarks, SuppliedMark
+from exchange.model.money.risk_command import AdjustCash
 from exchange.model.units import CASH_SCALE, DAY_NS, PRICE_SCALE
 from exchange.node.data.open_data import open_data
 from tests.bench.figures import percentile

@@ -12,8 +12,8 @@ from chaos.rig.process import NodeProcess
 from exchange.config.node_config import NodeConfig
 from exchange.engine.build import AUTO, BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine, digest_of
-from exchange.model.batch import EventBatch
-from exchange.model.codec import decode_entry_head
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.data.open_data import open_data
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.data_directory import DataDirectory

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from exchange.model import risk
-from exchange.model import risk_command as rc
 from exchange.model.command import Command
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.money import risk
+from exchange.model.money import risk_command as rc
 from exchange.model.units import CASH_SCALE
 from tests.bench.workload import MID_TICKS, TICK, PlainWorkload
 

@@ -20,9 +20,9 @@ from chaos.rig.site import loopback
 from cli.local.demo_setup import equity
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
-from exchange.feeds.history import SETTLE_PERIOD_S
+from exchange.feeds.index.history import SETTLE_PERIOD_S
+from exchange.model.batches.event_columns import columns
 from exchange.model.event import Accepted, Trade
-from exchange.model.event_columns import columns
 from exchange.rpc.access.open_files import raise_open_files
 from tests.bench import web_bench
 from tests.bench.load_client import Load, run_load

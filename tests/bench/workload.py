@@ -14,8 +14,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import (
     CancelOrder,
     Command,
@@ -27,7 +26,8 @@ from exchange.model.command import (
 )
 from exchange.model.enums import AssetClass, OrdStatus, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Accepted, Canceled, Event, OrderState, Replaced, Trade
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.wire.codec import encode_command, encode_entry
 
 TICK = 10_000_000
 """0.01, in 1e-9."""

@@ -13,7 +13,7 @@ from chaos.faults.fault import Fault, nothing
 from chaos.rig.process import SERVE
 from chaos.runs import cluster_run
 from exchange.client import ClientError
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.versions.rules_version import NEWEST_RULES
 from tests.released_build import RELEASES, released_serve
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]

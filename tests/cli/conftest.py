@@ -14,7 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from cli.exctl import main as exctl_main
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.cli.forked_exchange import forked_exchange
 from tests.tidy_source import ROOT
 

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 from cli.exchange import main
 from cli.local.local_exchange import read_endpoint
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.waiting import TIMEOUT_S, until
 
 PRELOADED = [

@@ -80,7 +80,7 @@ def _module(name, only, *, imported):
         and (
             imported
             or key in getattr(module, "__all__", ())
-            or getattr(value, "__module__", name) == name
+            or getattr(value, "__module__", module.__name__) == module.__name__
         )
     }
 

@@ -11,7 +11,7 @@ import pytest
 import xxhash
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from tests.compatibility.fuzz_log import RECORDED_SEEDS
 from tests.released_build import RELEASES, released_python
 

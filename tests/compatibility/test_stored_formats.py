@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
 
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 from tests.compatibility.interfaces import breaks
 from tests.compatibility.visitor import extract
 from tests.tidy_source import ROOT

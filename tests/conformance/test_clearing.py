@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from playwright.async_api import expect
 
 from exchange.model.enums import DayCount
-from exchange.model.instrument import BondTerms
+from exchange.model.market.instrument import BondTerms
 from exchange.services.clearing.assets.bonds import accrued_amount
 from tests.conformance.browser import check_accessible, console
 from tests.conformance.judges import judge_python, program, public_data

@@ -17,12 +17,12 @@ from chaos.rig.cluster import Cluster
 from cli.local.demo_setup import set_up
 from exchange.client import Terms
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import DAY
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.candles import DAY
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession, SetPhase
 from exchange.model.enums import OrderFlag, Phase
-from exchange.model.matching_rules import SetIpo
+from exchange.model.market.matching_rules import SetIpo
 from exchange.services.history.dbn import DbnOptions
 from exchange.services.history.export import export, export_definitions
 from exchange.services.history.sql import Selection, database

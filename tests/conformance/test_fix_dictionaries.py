@@ -16,11 +16,11 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.fix.codec import FIX42, FIX44, FIXT11, fields, frame, parse
 from exchange.fix.validation import HEADER
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument, OptionTerms
+from exchange.model.market.instrument import Instrument, OptionTerms
 from exchange.services.fix.application import commands, parties, staleness
 from exchange.services.fix.application.executions import live_order
 from exchange.services.fix.application.field_policy import FieldPolicy

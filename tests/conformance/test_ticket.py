@@ -12,7 +12,7 @@ from playwright.async_api import expect
 
 from exchange.client import instrument
 from exchange.client.messages import FeeSchedule
-from exchange.feeds.adjustments import adjustment_record
+from exchange.feeds.market.adjustments import adjustment_record
 from tests.conformance.browser import check_accessible, console, figure, rows, tab
 from tests.conformance.forms import click, complete, fill
 from tests.web_rig import web_venue

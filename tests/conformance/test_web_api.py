@@ -10,7 +10,7 @@ import pytest
 
 from exchange.client import instrument
 from exchange.client.messages import AccountLimits, FeeSchedule
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.conformance.isolation import run_isolated
 from tests.conformance.judges import judge_python, program
 from tests.web_rig import web_venue

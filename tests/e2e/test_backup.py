@@ -20,7 +20,7 @@ from exchange.config.node_config import (
     RetentionConfig,
     SnapshotConfig,
 )
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.backup.layout import Backup
 from exchange.node.backup.restore import restore_point
 from exchange.node.market import pruner

@@ -11,9 +11,9 @@ import pytest
 
 from exchange.config.node_config import load_config
 from exchange.errors import NotLeader, NotServing, OperatorFault, OutcomeUnknown
-from exchange.model.batch import Outcome
-from exchange.model.codec import command_records, decode_command, encode_command
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import RecordMembership
+from exchange.model.wire.codec import command_records, decode_command, encode_command
 from exchange.node.cluster import node as cluster_node
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.composition import Node, build_node

@@ -13,7 +13,7 @@ from cli.exctl import main as exctl
 from exchange.client import AsyncClient, SeqNotAvailableError
 from exchange.config.node_config import NodeConfig, RetentionConfig, SnapshotConfig
 from exchange.engine.build import build_engine
-from exchange.model.codec import encode_command
+from exchange.model.wire.codec import encode_command
 from exchange.node.composition import Node
 from exchange.node.market import pruner
 from replication.local_log import LocalLog

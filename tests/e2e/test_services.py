@@ -14,7 +14,7 @@ from cli.local.cluster_files import read_nodes
 from cli.local.local_exchange import running
 from exchange.client import AsyncClient
 from exchange.services.runtime import Service
-from exchange.services.runtime.host import ServiceHost
+from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
 from tests.cli.conftest import Exctl, Up, exchange
 from tests.waiting import TIMEOUT_S, eventually

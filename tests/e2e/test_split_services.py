@@ -21,7 +21,7 @@ from cli.local.local_exchange import is_alive
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from exchange.services.runtime.definition import choose_services
-from exchange.services.runtime.roles import CONSUMER_NICE
+from exchange.services.runtime.hosting.roles import CONSUMER_NICE
 from tests.cli.conftest import Up, exchange
 from tests.waiting import TIMEOUT_S, eventually
 

@@ -7,8 +7,8 @@ import hmac
 import msgspec
 
 from exchange.config.node_config import RetentionConfig
-from exchange.gateway.services.runtime_servicer import consumer_positions
-from exchange.model.histories import distance
+from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
+from exchange.model.store.histories import distance
 from exchange.node.market import pruner
 from exchange.services.runtime import Service
 from tests.e2e.checked_load import exctl

@@ -16,11 +16,11 @@ from cli.recovery.writer import VenueWriter
 from exchange.client import AsyncClient, Client
 from exchange.config.node_config import EncryptionConfig
 from exchange.engine.build import AUTO, build_engine
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.risk_event import CashAdjusted
-from exchange.model.shard_moves import MOVES, OUTBOX, RECEIVED, RUNNING, Move, Total
-from exchange.model.shard_transfer import PARCELS, SHARD_OPERATOR
+from exchange.model.money.risk_event import CashAdjusted
+from exchange.model.store.shard_moves import MOVES, OUTBOX, RECEIVED, RUNNING, Move, Total
+from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR
 from exchange.model.units import CASH_DECIMALS
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.cut import Timeline, consistent_cut

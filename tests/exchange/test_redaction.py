@@ -12,8 +12,8 @@ from exchange.files.text import read_secret
 from exchange.node.market.alarms import Alarms
 from exchange.redaction import describe, redact
 from exchange.services.runtime.history.files import S3Files
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.webhooks import check_url
+from exchange.services.runtime.outbound.webhooks import check_url
+from exchange.services.runtime.state.store import Store
 from storage.remote_archive import ArchiveError, RemoteArchive
 
 

@@ -20,8 +20,8 @@ from exchange.client.messages import AccountLimits
 from exchange.client.transport.caller import Caller
 from exchange.config.node_config import LimitsConfig
 from exchange.model.reject import RejectReason
-from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import shard_number
+from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.shards import shard_number
 from exchange.services.shards.courier import run_courier
 from tests.shard_rig import sharded
 from tests.waiting import eventually

@@ -22,7 +22,7 @@ from exchange.client import (
 from exchange.config.node_config import OuchConfig
 from exchange.gateway.server import GatewayServer
 from exchange.model.enums import ExecType, Phase
-from exchange.model.shards import shard_number
+from exchange.model.store.shards import shard_number
 from tests.ouch_rig import Ouch, enter, ouch_endpoint
 from tests.service_rig import refusal
 from tests.shard_rig import sharded

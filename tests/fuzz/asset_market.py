@@ -7,18 +7,18 @@ from collections import deque
 from msgspec.structs import replace
 
 from exchange.model import command as c
-from exchange.model import risk_command as rc
-from exchange.model.auction_command import SetDayEnds, SetTradingRules
 from exchange.model.enums import AssetClass, Phase
 from exchange.model.enums import OrderFlag as F
-from exchange.model.instrument import BondTerms, OptionTerms, TickBand, mask_of
-from exchange.model.quote_protection import QuoteProtection, SetQuoteProtection
-from exchange.model.record_store import DeleteRecord, PutRecord
-from exchange.model.risk import AccountLimits, FeeSchedule
-from exchange.model.shard_transfer import MoveFunds
-from exchange.model.terms import ChangedTerms, OrderTerms
-from exchange.model.trading_rules import DayEnd, default_rules
-from exchange.model.transfer import SetWithdrawalHold, Transfer, TransferLeg, WithdrawalHold
+from exchange.model.market.auction_command import SetDayEnds, SetTradingRules
+from exchange.model.market.instrument import BondTerms, OptionTerms, TickBand, mask_of
+from exchange.model.market.trading_rules import DayEnd, default_rules
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import AccountLimits, FeeSchedule
+from exchange.model.money.transfer import SetWithdrawalHold, Transfer, TransferLeg, WithdrawalHold
+from exchange.model.orders.quote_protection import QuoteProtection, SetQuoteProtection
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.shard_transfer import MoveFunds
 from exchange.model.units import CASH_SCALE, LARGE_QTY_MAX
 from tests.recorder import ABC, START_NS
 

@@ -12,18 +12,24 @@ from collections import deque
 from typing import NamedTuple
 
 from exchange.engine.build import build_engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import EpochStarted
 from exchange.model.event import SessionChanged, Trade
-from exchange.model.event_scan import kinds_of
-from exchange.model.histories import StartHistory
-from exchange.model.record_store import PutRecord
-from exchange.model.retirement import IdWindow, RecallOrder, RecallTrade, SetIdWindow, TradesRetired
-from exchange.model.risk_command import BustTrade
-from exchange.model.rules_version import NEWEST_RULES, RULES_9, RULES_10, ActivateRules
-from exchange.model.shard_transfer import ExportSymbol, ImportSymbol, SetShardNumber
-from exchange.model.terms import NO_TERMS
+from exchange.model.money.risk_command import BustTrade
+from exchange.model.orders.retirement import (
+    IdWindow,
+    RecallOrder,
+    RecallTrade,
+    SetIdWindow,
+    TradesRetired,
+)
+from exchange.model.orders.terms import NO_TERMS
+from exchange.model.store.histories import StartHistory
+from exchange.model.store.record_store import PutRecord
+from exchange.model.store.shard_transfer import ExportSymbol, ImportSymbol, SetShardNumber
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9, RULES_10, ActivateRules
+from exchange.model.wire.codec import encode_command
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
 from tests.fuzz.identities import Identities

@@ -7,7 +7,6 @@ from collections import deque
 
 from msgspec.structs import replace
 
-from exchange.model.codec import decode_command, decode_command_record, encode_command
 from exchange.model.command import (
     CancelOrder,
     CreateAccount,
@@ -18,8 +17,9 @@ from exchange.model.command import (
     ReplaceOrderWithTerms,
     UpdateAccount,
 )
-from exchange.model.identity import REUSE_ID, session_scope
 from exchange.model.layout import CodecError
+from exchange.model.orders.identity import REUSE_ID, session_scope
+from exchange.model.wire.codec import decode_command, decode_command_record, encode_command
 
 SCOPES = (0, 0, 0, session_scope("A"), session_scope("B"))
 

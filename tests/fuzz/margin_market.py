@@ -5,17 +5,23 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.model import command as c
-from exchange.model import risk_command as rc
-from exchange.model.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.enums import OrderFlag as F
 from exchange.model.enums import OrdType, Phase
-from exchange.model.instrument import OptionTerms
-from exchange.model.margin import MarginTerms, ScenarioPrice, SetMarginTerms, SetMarks, SuppliedMark
-from exchange.model.matching_rules import MatchingRules, SetIpo, SetMatchingRules
-from exchange.model.risk import AccountLimits, FeeSchedule
-from exchange.model.runaway import RunawayLimits, SetRunawayLimits
-from exchange.model.terms import ChangedTerms
-from exchange.model.transfer import Obligation, SetObligations, Transfer, TransferLeg
+from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
+from exchange.model.market.instrument import OptionTerms
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.market.runaway import RunawayLimits, SetRunawayLimits
+from exchange.model.money import risk_command as rc
+from exchange.model.money.margin import (
+    MarginTerms,
+    ScenarioPrice,
+    SetMarginTerms,
+    SetMarks,
+    SuppliedMark,
+)
+from exchange.model.money.risk import AccountLimits, FeeSchedule
+from exchange.model.money.transfer import Obligation, SetObligations, Transfer, TransferLeg
+from exchange.model.orders.terms import ChangedTerms
 from exchange.model.units import CASH_SCALE
 from tests.fuzz.asset_market import ASSETS, MEMBERS, SECOND, AssetMarket
 from tests.recorder import START_NS

@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.model import command as c
-from exchange.model import risk_command as rc
 from exchange.model.enums import AssetClass, OrderFlag
-from exchange.model.margin import SetMarks, SuppliedMark
-from exchange.model.perpetual import (
+from exchange.model.money import risk_command as rc
+from exchange.model.money.margin import SetMarks, SuppliedMark
+from exchange.model.money.perpetual import (
     MarginTier,
     MoveMargin,
     PerpetualTerms,

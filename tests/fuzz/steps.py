@@ -11,8 +11,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import NamedTuple
 
-from exchange.model.codec import command_records, decode_command, encode_entry
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import command_records, decode_command, encode_entry
 
 
 class Check(StrEnum):

@@ -9,9 +9,9 @@ import pytest
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.native.engine import NativeEngine
 from exchange.engine.port import NATIVE, Engine
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
-from exchange.model.event_scan import kinds_of
 from tests.fuzz import __main__ as fuzz
 from tests.fuzz.course import run_course
 from tests.fuzz.shorten import shorten

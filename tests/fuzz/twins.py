@@ -11,11 +11,11 @@ from typing import TypeVar
 
 from exchange.engine.build import build_engine
 from exchange.engine.port import NATIVE, REFERENCE, Engine, digest_of
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_entry
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
-from exchange.model.event_scan import kinds_of
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import encode_entry
 from tests.fuzz.steps import Check, Entry, Step
 from tests.fuzz.views import views_of
 

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 import msgspec
 
-from exchange.model import auction_command as ac
 from exchange.model import command as c
 from exchange.model.enums import BreakerScope, Phase
-from exchange.model.trading_rules import MINUTE_NS, DayEnd, ScheduleStep, default_rules
+from exchange.model.market import auction_command as ac
+from exchange.model.market.trading_rules import MINUTE_NS, DayEnd, ScheduleStep, default_rules
 from tests.recorder import ABC, buy, sell
 
 CALL = msgspec.structs.replace(ABC, symbol="CALL", lot_size=1, min_order_qty=1, stp_default=1)

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import msgspec
 
 from exchange.model import command as c
-from exchange.model.dark import SetDarkRules, default_dark_rules
 from exchange.model.enums import OrderFlag, OrdType, TimeInForce
+from exchange.model.market.dark import SetDarkRules, default_dark_rules
 from tests.recorder import ABC, buy, sell, with_terms
 
 POOL = msgspec.structs.replace(ABC, symbol="POOL", lot_size=1, min_order_qty=1)

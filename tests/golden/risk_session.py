@@ -11,10 +11,10 @@ from collections.abc import Iterator
 import msgspec
 
 from exchange.model import command as c
-from exchange.model import corporate_action as ca
-from exchange.model import risk_command as rc
 from exchange.model.enums import AssetClass, KillScope
-from exchange.model.risk import (
+from exchange.model.market import corporate_action as ca
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import (
     AccountFlag,
     AccountLimits,
     AccountType,

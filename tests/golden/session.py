@@ -11,8 +11,7 @@ import random
 import msgspec
 
 from exchange.model import command as c
-from exchange.model.batch import EventBatch
-from exchange.model.codec import BatchStatus, decode_batch_head, encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import (
     InstrumentStatus,
     KillScope,
@@ -24,6 +23,7 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.event import Trade
+from exchange.model.wire.codec import BatchStatus, decode_batch_head, encode_command, encode_entry
 from tests.golden.auction_session import auction_steps
 from tests.golden.dark_session import dark_steps
 from tests.golden.risk_session import risk_steps

@@ -1,8 +1,8 @@
 """One record of each kind whose every byte tells where it came from.
 
-Values only, derived from the tables of `exchange.model.records`: numbers have a different byte in
-every place, strings hold the name of their field. So a field that moves, changes its width or its
-byte order changes the golden bytes.
+Values only, derived from the tables of `exchange.model.wire.records`: numbers have a different byte
+in every place, strings hold the name of their field. So a field that moves, changes its width or
+its byte order changes the golden bytes.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from itertools import count
 from typing import Any
 
 from exchange.model.layout import Layout
-from exchange.model.records import COMMANDS, EVENTS
+from exchange.model.wire.records import COMMANDS, EVENTS
 
 WIDTHS = {"u8": 1, "u16": 2, "u32": 4, "u64": 8, "i64": 8, "u128": 16, "i256": 32}
 

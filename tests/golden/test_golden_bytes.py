@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from exchange.model.codec import (
+from exchange.model.wire.codec import (
     RECORD_HEAD_SIZE,
     BatchStatus,
     command_records,
@@ -18,7 +18,7 @@ from exchange.model.codec import (
     encode_entry,
     encode_event,
 )
-from exchange.model.records import RECORD_VERSION
+from exchange.model.wire.records import RECORD_VERSION
 from tests.golden.golden_file import GOLDEN, REWRITE, read_hex, write_hex
 from tests.golden.specimens import COMMAND_SPECIMENS, EVENT_SPECIMENS
 

@@ -10,11 +10,11 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine
-from exchange.model.codec import command_records, decode_batch, decode_entry_head
 from exchange.model.command import CommandKind
-from exchange.model.engine_version import ENGINE_VERSION
 from exchange.model.event import EventKind
-from exchange.model.records import EVENT_KIND, EVENTS
+from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.model.wire.codec import command_records, decode_batch, decode_entry_head
+from exchange.model.wire.records import EVENT_KIND, EVENTS
 from tests.golden.golden_file import GOLDEN, REWRITE, read_log, write_log
 from tests.golden.session import IGNORED_KIND, Session
 
@@ -81,7 +81,9 @@ def rewrite(name: str) -> None:
     expected = Expected(len(entries), commands, snapshot_at, checkpoints, ENGINE_VERSION)
     old = msgspec.json.decode((SESSIONS / f"{name}.json").read_bytes(), type=Expected)
     if old.engine_version == ENGINE_VERSION and old.checkpoints != checkpoints:
-        pytest.fail("logs have another meaning now: raise exchange/model/engine_version.py first")
+        pytest.fail(
+            "logs have another meaning now: raise exchange/model/versions/engine_version.py first"
+        )
     write_log(SESSIONS / f"{name}.log", entries)
     (SESSIONS / f"{name}.snapshot").write_bytes(snapshot)
     text = msgspec.json.format(msgspec.json.encode(expected), indent=1)

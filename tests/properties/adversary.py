@@ -19,15 +19,15 @@ from msgspec.structs import replace
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.build import AUTO, BUILT_ENGINES
 from exchange.model import command as cmd
-from exchange.model import risk_command as rc
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import AdminRejected, Rejected, Trade
-from exchange.model.instrument import Instrument, OptionTerms
+from exchange.model.market.instrument import Instrument, OptionTerms
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import AccountLimits, AccountType, FeeSchedule
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
-from exchange.model.risk import AccountLimits, AccountType, FeeSchedule
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted
-from exchange.model.rules_version import NEWEST_RULES
-from exchange.model.terms import OrderTerms
+from exchange.model.versions.rules_version import NEWEST_RULES
 from tests.properties.cleared_venue import cleared_venue
 from tests.properties.money_oracle import Oracle
 

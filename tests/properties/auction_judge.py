@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
-from exchange.model import auction_event as ae
 from exchange.model import command as c
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import EventRecord
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, Phase, Side, TimeInForce
+from exchange.model.market import auction_event as ae
+from exchange.model.wire.codec import EventRecord
 from tests.properties.auction_oracle import Gathered, allocation, price_by_brute_force
 from tests.properties.market_folds import MarketFolds
 from tests.recorder import Recorder

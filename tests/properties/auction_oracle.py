@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.model.band import NO_BAND, Band
 from exchange.model.enums import Side, StpMode
+from exchange.model.market.band import NO_BAND, Band
 
 BUY, SELL = Side.BUY.value, Side.SELL.value
 

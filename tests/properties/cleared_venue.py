@@ -15,16 +15,16 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.build import build_engine
 from exchange.errors import ClientFault
 from exchange.model import command as cmd
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
-from exchange.model.corporate_action import ApplyExDate, ExerciseOption
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import InstrumentStatus
 from exchange.model.event import AdminRejected
-from exchange.model.instrument import mask_of
-from exchange.model.record_store import ANY_VERSION, PutRecord
+from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
+from exchange.model.market.instrument import mask_of
+from exchange.model.money.transfer import OUTSIDE, Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.reject import RejectReason
-from exchange.model.rules_version import ActivateRules
-from exchange.model.transfer import OUTSIDE, Obligation, SetObligations, Transfer, TransferLeg
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.versions.rules_version import ActivateRules
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing import requests
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.tables import MIGRATIONS

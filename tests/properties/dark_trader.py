@@ -11,7 +11,7 @@ import random
 
 from exchange.model import command as c
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
 from tests.dark_desk import DARK
 
 MIDDLE, TICK, LOT = 1_000, 10, 5

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from exchange.model import auction_event as ae
 from exchange.model import event as e
-from exchange.model import risk_event as re
-from exchange.model.corporate_action import InstrumentSplit, LastPriceAdjusted
-from exchange.model.dark import is_dark
 from exchange.model.enums import ClosingPriceSource
+from exchange.model.market import auction_event as ae
+from exchange.model.market.corporate_action import InstrumentSplit, LastPriceAdjusted
+from exchange.model.market.dark import is_dark
+from exchange.model.money import risk_event as re
 
 
 class LastPrices:

@@ -11,10 +11,10 @@ from collections.abc import Iterable
 
 from exchange.engine.port import OrderView
 from exchange.model import event as e
-from exchange.model import risk_event as re
-from exchange.model.codec import EventRecord
 from exchange.model.enums import OrdStatus, Side
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money import risk_event as re
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.wire.codec import EventRecord
 
 _MARKET_DATA_RANK = {
     e.LevelChanged: 1,

@@ -13,9 +13,9 @@ from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import command as c
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import COMMAND_NO_TIMER, EventRecord
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import KillScope, Phase, Side
+from exchange.model.wire.codec import COMMAND_NO_TIMER, EventRecord
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.price_time_book import Effect, PriceTimeBook, Resting
 from tests.recorder import Recorder

@@ -11,12 +11,12 @@ from fractions import Fraction
 from msgspec.structs import replace
 
 from exchange.model import command as cmd
-from exchange.model import perpetual as p
-from exchange.model import risk_command as rc
 from exchange.model.enums import AssetClass, InstrumentStatus, OrderFlag, OrdType, Phase, Side
-from exchange.model.instrument import mask_of
-from exchange.model.margin import SetMarks, SuppliedMark
-from exchange.model.terms import OrderTerms
+from exchange.model.market.instrument import mask_of
+from exchange.model.money import perpetual as p
+from exchange.model.money import risk_command as rc
+from exchange.model.money.margin import SetMarks, SuppliedMark
+from exchange.model.orders.terms import OrderTerms
 from tests.properties import adversary
 from tests.properties.adversary import BIDDER, CASH, CENT, HOUR, MARGIN, ONE, SECOND, SELLER
 from tests.properties.perpetual_oracle import BRACKETS, FUND, PERPETUALS, PerpetualOracle

@@ -13,10 +13,10 @@ from collections.abc import Iterable, Iterator
 
 from exchange.engine.port import Engine
 from exchange.model import event as e
-from exchange.model import risk_event as re
-from exchange.model.codec import EventRecord
 from exchange.model.enums import AssetClass, Side
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.money import risk_event as re
+from exchange.model.wire.codec import EventRecord
 
 VENUE = 0
 OUTSIDE = -1

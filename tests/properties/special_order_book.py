@@ -18,7 +18,7 @@ import msgspec
 
 from exchange.model.enums import CancelReason as Why
 from exchange.model.enums import OrderFlag, OrdType, PegType, Side, StpMode, TimeInForce, TrailUnit
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
 
 Effect = tuple[str | int, ...]
 """("trade", buy, sell, qty, price), ("canceled", id, qty, why), ("restated", id, leaves, price),

@@ -20,7 +20,7 @@ from exchange.model.enums import (
     TimeInForce,
     TrailUnit,
 )
-from exchange.model.terms import ChangedTerms, OrderTerms
+from exchange.model.orders.terms import ChangedTerms, OrderTerms
 
 MIDDLE = 1_000
 TICK = 10

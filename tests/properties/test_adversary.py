@@ -8,7 +8,7 @@ from fractions import Fraction
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES
-from exchange.model.rules_version import NEWEST_RULES, RULES_9
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9
 from tests.effort import often
 from tests.properties import money_bounds as bounds
 from tests.properties.adversary import play

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.ledger.ledger import Ledger
-from exchange.model import risk_command as rc
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
-from exchange.model.event_scan import kinds_of
-from exchange.model.risk import FeeSchedule
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.effort import often
 from tests.fuzz.asset_market import MEMBERS, AssetMarket
 

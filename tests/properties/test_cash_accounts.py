@@ -14,8 +14,8 @@ import pytest
 
 from exchange.model import command as c
 from exchange.model.enums import Phase
+from exchange.model.money.risk import AccountType
 from exchange.model.reject import RejectReason
-from exchange.model.risk import AccountType
 from tests.effort import often
 from tests.properties.special_trader import LOT, TICK, SpecialTrader
 from tests.recorder import ABC

@@ -11,13 +11,13 @@ from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import command as c
 from exchange.model import event as e
-from exchange.model.auction_event import Indicative
-from exchange.model.batch import EventBatch
-from exchange.model.codec import COMMAND_NO_TIMER, EventRecord
-from exchange.model.dark import DarkRules, SetDarkRules, is_dark
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, Phase, Side
-from exchange.model.risk import FeeSchedule
-from exchange.model.risk_command import SetFeeSchedule
+from exchange.model.market.auction_event import Indicative
+from exchange.model.market.dark import DarkRules, SetDarkRules, is_dark
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.money.risk_command import SetFeeSchedule
+from exchange.model.wire.codec import COMMAND_NO_TIMER, EventRecord
 from tests.dark_desk import SECOND_NS, rules
 from tests.effort import often
 from tests.properties.dark_trader import DarkTrader

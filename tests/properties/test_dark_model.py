@@ -13,12 +13,12 @@ from hypothesis import strategies as st
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import command as c
-from exchange.model import dark as d
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.dark import is_dark
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import Phase, Side
-from exchange.model.terms import NO_TERMS
+from exchange.model.market import dark as d
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.terms import NO_TERMS
 from tests.dark_desk import BLOCK, SECOND_NS, set_rules
 from tests.effort import often
 from tests.properties.dark_pool import Block, DarkPool, Effect

@@ -11,8 +11,8 @@ from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.reference.orders.idempotency import LATE_NAMES_NS
 from exchange.model import command as c
 from exchange.model import event as e
-from exchange.model.auction_command import SetDayEnds
-from exchange.model.trading_rules import DayEnd
+from exchange.model.market.auction_command import SetDayEnds
+from exchange.model.market.trading_rules import DayEnd
 from exchange.model.units import NS_PER_S
 from tests.properties.special_trader import SpecialTrader
 from tests.recorder import HORIZON_NS, Recorder

@@ -14,12 +14,12 @@ import pytest
 
 from exchange.engine.risk_views import HoldingView
 from exchange.model import command as c
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import Phase
 from exchange.model.event import Event, InstrumentChanged, Trade, TradingDayChanged
-from exchange.model.instrument import Instrument
-from exchange.model.risk_command import AdjustPosition, BustTrade, CorrectTrade
-from exchange.model.risk_event import TradeBusted, TradeCorrected, VariationSettled
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_command import AdjustPosition, BustTrade, CorrectTrade
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected, VariationSettled
 from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.properties.test_risk_long_runs import COIN, FUTURE, WIDE, RiskTrader

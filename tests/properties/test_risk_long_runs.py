@@ -16,10 +16,10 @@ import pytest
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import command as c
-from exchange.model import risk_command as rc
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
-from exchange.model.risk import AccountFlag, AccountLimits, AccountType, FeeSchedule
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import AccountFlag, AccountLimits, AccountType, FeeSchedule
 from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.recorder import ABC, order

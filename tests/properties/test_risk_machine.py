@@ -12,10 +12,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import command as c
-from exchange.model import risk_event as re
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import AssetClass, OrdType, Side, TimeInForce
-from exchange.model.risk import AccountType
+from exchange.model.money import risk_event as re
+from exchange.model.money.risk import AccountType
 from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.recorder import ABC, order

@@ -10,7 +10,7 @@ import pytest
 from exchange.model import command as c
 from exchange.model import event as e
 from exchange.model.enums import Side
-from exchange.model.terms import NO_TERMS, ChangedTerms, OrderTerms
+from exchange.model.orders.terms import NO_TERMS, ChangedTerms, OrderTerms
 from tests.effort import often
 from tests.properties.special_order_book import Effect, Special, SpecialOrderBook
 from tests.properties.special_trader import TICK, SpecialTrader

@@ -14,9 +14,9 @@ import pytest
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import EventRecord
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, Side
+from exchange.model.wire.codec import EventRecord
 from tests.effort import often
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.special_trader import SpecialTrader

@@ -8,15 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.engine.build import build_engine
-from exchange.model.codec import (
+from exchange.model.command import Command
+from exchange.model.orders.retirement import RecallOrder, RecallTrade
+from exchange.model.wire.codec import (
     BatchStatus,
     decode_batch,
     decode_entry_head,
     encode_command,
     encode_entry,
 )
-from exchange.model.command import Command
-from exchange.model.retirement import RecallOrder, RecallTrade
 from tests.properties.market_judge import Judge
 from tests.recorder import Recorder
 from tests.strategies import SMALL_WORLD, commands, wild_commands

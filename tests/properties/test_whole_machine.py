@@ -15,12 +15,12 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
 from exchange.model import command as c
-from exchange.model import risk_command as rc
-from exchange.model.auction_event import Uncrossed
-from exchange.model.codec import EventRecord
 from exchange.model.command import CommandKind
 from exchange.model.enums import OrdType, Phase
-from exchange.model.records import COMMANDS
+from exchange.model.market.auction_event import Uncrossed
+from exchange.model.money import risk_command as rc
+from exchange.model.wire.codec import EventRecord
+from exchange.model.wire.records import COMMANDS
 from tests.effort import often
 from tests.properties.whole_judge import WholeJudge
 from tests.properties.whole_trader import NOT_DRAWN, SECOND, WholeTrader

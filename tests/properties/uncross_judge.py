@@ -10,12 +10,12 @@ or where an account's reach bounds a market order.
 
 from __future__ import annotations
 
-from exchange.model import auction_event as ae
 from exchange.model import event as e
-from exchange.model import risk_event as re
-from exchange.model.band import Band
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.market import auction_event as ae
+from exchange.model.market.band import Band
+from exchange.model.money import risk_event as re
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from tests.properties.auction_oracle import (
     Gathered,
     allocation,

@@ -20,14 +20,14 @@ from collections import defaultdict
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine
-from exchange.model import auction_event as ae
 from exchange.model import command as c
 from exchange.model import event as e
-from exchange.model import risk_event as re
-from exchange.model.batch import EventBatch
-from exchange.model.codec import COMMAND_NO_TIMER, EventRecord
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import OrdType, Phase, Side, TimeInForce
-from exchange.model.risk import AccountType
+from exchange.model.market import auction_event as ae
+from exchange.model.money import risk_event as re
+from exchange.model.money.risk import AccountType
+from exchange.model.wire.codec import COMMAND_NO_TIMER, EventRecord
 from tests.properties.last_prices import LastPrices
 from tests.properties.market_folds import MarketFolds, assert_order_of_events
 from tests.properties.risk_audit import RiskAudit

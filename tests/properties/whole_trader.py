@@ -14,11 +14,8 @@ from typing import Any
 
 import msgspec
 
-from exchange.model import auction_command as ac
 from exchange.model import command as c
-from exchange.model import risk_command as rc
 from exchange.model.command import CommandKind as K
-from exchange.model.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.enums import (
     AssetClass,
     BreakerScope,
@@ -29,9 +26,12 @@ from exchange.model.enums import (
     Standing,
     TimeInForce,
 )
-from exchange.model.instrument import BASIC_FIELDS, Instrument
-from exchange.model.records import COMMANDS
-from exchange.model.risk import (
+from exchange.model.market import auction_command as ac
+from exchange.model.market.corporate_action import ApplyExDate, SplitInstrument
+from exchange.model.market.instrument import BASIC_FIELDS, Instrument
+from exchange.model.market.trading_rules import DayEnd, ScheduleStep, default_rules
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import (
     AccountLimits,
     AccountType,
     FeeSchedule,
@@ -39,7 +39,7 @@ from exchange.model.risk import (
     Restriction,
     RiskReference,
 )
-from exchange.model.trading_rules import DayEnd, ScheduleStep, default_rules
+from exchange.model.wire.records import COMMANDS
 from tests.properties.special_trader import LOT, MIDDLE, TICK, SpecialTrader
 from tests.recorder import ABC, Recorder
 from tests.risk_desk import DEPOSIT, UNIT, WITHDRAWAL

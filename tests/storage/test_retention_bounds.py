@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from exchange.config.node_config import RetentionConfig
-from exchange.feeds.lag import lag_events
-from exchange.feeds.records import Record, Records
-from exchange.model.histories import NAMESPACE, Fork
+from exchange.feeds.readers.lag import lag_events
+from exchange.feeds.refdata.records import Record, Records
+from exchange.model.store.histories import NAMESPACE, Fork
 from exchange.node.data.retention import held_for_consumers
 from storage.archive import archive_log, archived, expire
 from storage.data_directory import DataDirectory

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.verb import App, Verb, noun, with_app
-from exchange.model.venue_settings import APPROVAL_KINDS as KINDS
+from exchange.model.venue.venue_settings import APPROVAL_KINDS as KINDS
 
 if TYPE_CHECKING:
     from cli.framework.output import Columns

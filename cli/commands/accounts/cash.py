@@ -17,8 +17,8 @@ from cli.framework.params import CODE, NUMBER
 from cli.framework.scales import Scale
 from cli.framework.times import DATE
 from cli.framework.verb import App, Verb, noun, reason_option, request_id_option, with_app
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import suggestion
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import suggestion
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

@@ -52,7 +52,7 @@ def verify(app: App, /, key: str | None, **given: Any) -> None:
     Example:
       exctl liabilities verify --member alice
     """
-    from exchange.model.decimals import decimal_text
+    from exchange.model.notation.decimals import decimal_text
     from exchange.model.units import CASH_DECIMALS
     from exchange.services.funding.liabilities import sum_tree
 

@@ -107,7 +107,7 @@ def set_margin(
       exctl margin set bob bob --initial-bp 4000 --maintenance-bp 2000 --grace 30m
     """
     from exchange.client.messages import AccountLimits
-    from exchange.model.risk import AccountType
+    from exchange.model.money.risk import AccountType
 
     if grace_ns is not None and grace_ns % SECOND_NS:
         raise click.UsageError("--grace must be whole seconds")

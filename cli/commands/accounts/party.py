@@ -69,7 +69,7 @@ def set_party(app: App, /, whose: str, clear: tuple[str, ...], **fields: str | N
       exctl party set house:venue --name "Example Exchange AG" --address "Markt 1; 60311 Frankfurt"
       exctl party set alice --country DE --bic EXAMDEFF --safekeeping-account 7001000
     """
-    from exchange.model.spelling import choose
+    from exchange.model.notation.spelling import choose
     from exchange.schedule.dates import parse_date
     from exchange.schedule.faults import TimeFault
 
@@ -130,7 +130,7 @@ def import_parties(app: App, /, file: str, dry_run: bool, **reading: Any) -> Non
     Examples:
       exctl party import parties.csv
     """
-    from exchange.services.runtime.parties import PARTIES_MAX
+    from exchange.services.runtime.peers.parties import PARTIES_MAX
 
     rows = _read(file, **reading)
     parts = [rows[at : at + PARTIES_MAX] for at in range(0, len(rows), PARTIES_MAX)]

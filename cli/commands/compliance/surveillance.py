@@ -23,7 +23,7 @@ from cli.framework.times import date_order_option, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
-    from exchange.feeds.directory import Directory
+    from exchange.feeds.refdata.directory import Directory
     from exchange.services.surveillance.detection.monitor import Monitor
     from exchange.services.surveillance.detection.state import Alert
 

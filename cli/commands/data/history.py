@@ -113,7 +113,7 @@ def _watched(db: Any, work: Callable[[], T]) -> T:
 def _selection(
     start: int | None, end: int | None, symbols: Sequence[str], interval: str
 ) -> Selection:
-    from exchange.feeds.candles import period_of
+    from exchange.feeds.market.candles import period_of
     from exchange.services.history.sql import Selection
 
     return Selection(

@@ -27,7 +27,7 @@ def instruments(app: App) -> None:
     Examples:
       exctl itch instruments
     """
-    from exchange.model.nasdaq_limits import limits_refusal, refusal
+    from exchange.model.notation.nasdaq_limits import limits_refusal, refusal
     from exchange.services.itch.config import OLD_SESSION
 
     async def read(client: AsyncClient) -> list[dict[str, object]]:

@@ -25,7 +25,7 @@ class Units:
     """Shows the prices and quantities of an instrument."""
 
     def __init__(self, instrument: Any) -> None:
-        from exchange.model.price_scale import PriceScale
+        from exchange.model.notation.price_scale import PriceScale
 
         self._scale, self._decimals = PriceScale.of(instrument), instrument.qty_decimals
 

@@ -74,9 +74,9 @@ def run_command(
     from exchange.errors import OperatorFault
     from exchange.files.documents import load
     from exchange.services.runtime.definition import choose_services, companions_of
-    from exchange.services.runtime.process import serve
+    from exchange.services.runtime.hosting.process import serve
+    from exchange.services.runtime.hosting.supervisor import supervise
     from exchange.services.runtime.settings import apply_overrides, make_plan
-    from exchange.services.runtime.supervisor import supervise
 
     start_logging(logging.WARNING)
     logging.getLogger("lockstep").setLevel(logging.INFO)

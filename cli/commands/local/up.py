@@ -20,7 +20,7 @@ from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
 from cli.local.service_process import services_notice
 from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
-from exchange.model.shard_transfer import SHARDS_MAX
+from exchange.model.store.shard_transfer import SHARDS_MAX
 from storage.marker import MARKER_FILE
 
 SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
@@ -138,7 +138,7 @@ def up_command(
         run = partial(run_shards, count=shards, single=single, with_services=not no_services)
     if demo and not _is_made(data):
         from cli.local.demo_history import backdate
-        from exchange.model.editions import NEWEST_EDITION
+        from exchange.model.venue.editions import NEWEST_EDITION
 
         click.echo("demo: starting the nodes", err=True)
         backdate()

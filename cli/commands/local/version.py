@@ -26,7 +26,7 @@ def version(app: App) -> None:
     from exchange import __version__
     from exchange.client.cluster_view import rules_of
     from exchange.model.built_from import why_absent
-    from exchange.model.rules_version import NEWEST_RULES
+    from exchange.model.versions.rules_version import NEWEST_RULES
 
     view = app.drive(lambda: ask_all(app.connection))
     node = view.foremost

@@ -51,7 +51,7 @@ def breaker_set(
       exctl breaker set ABC instrument --levels-bp 500,1000,1500 --halt 10m
     """
     from exchange.model.enums import BreakerScope
-    from exchange.model.trading_rules import BREAKER_LEVELS
+    from exchange.model.market.trading_rules import BREAKER_LEVELS
 
     words = [word.strip() for word in (levels_bp or "").split(",")]
     are_numbers = all(word.isdecimal() and word.isascii() for word in words)

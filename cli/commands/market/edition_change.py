@@ -12,8 +12,8 @@ import click
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.verb import App
-from exchange.model.editions import DEFAULTS
-from exchange.model.findings import some_of
+from exchange.model.venue.editions import DEFAULTS
+from exchange.model.venue.findings import some_of
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

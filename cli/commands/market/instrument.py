@@ -24,7 +24,7 @@ from cli.framework.verb import (
     yes_option,
 )
 from cli.security.weak_settings import warn_of_margin
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -125,7 +125,7 @@ def add(
     """
     from exchange.client import instrument as new_instrument
     from exchange.client.decimals import decimal_places
-    from exchange.model.instrument import default_max_qty
+    from exchange.model.market.instrument import default_max_qty
 
     if terms["tick_size"] is None:
         raise click.UsageError("--tick-size is required")

@@ -14,8 +14,8 @@ from cli.framework.output import enum_name
 from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.times import MOMENT_OR_DATE
 from exchange.model.enums import Allocation, DayCount, ExerciseStyle, OptionType, ShortSaleRule
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import choose
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import choose
 
 if TYPE_CHECKING:
     from exchange.client.messages import Instrument

@@ -14,7 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import enum_name, warn
 from cli.framework.times import LENGTH, MOMENT, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
-from exchange.model.spelling import suggestion
+from exchange.model.notation.spelling import suggestion
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

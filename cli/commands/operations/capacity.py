@@ -54,7 +54,7 @@ def set_window(
     Examples:
       exctl capacity set --ids-per-member 20000000 --retry-horizon 10m
     """
-    from exchange.model.retirement import HORIZON_S_MAX
+    from exchange.model.orders.retirement import HORIZON_S_MAX
     from exchange.model.units import NS_PER_S
 
     if ids_per_member is horizon_ns is recent is None:

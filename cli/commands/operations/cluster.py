@@ -190,7 +190,7 @@ def upgrade(app: App, yes: bool, request_id: str | None) -> None:
       exctl cluster upgrade
     """
     from exchange.client.cluster_view import rules_of
-    from exchange.model.rules_version import NEWEST_RULES
+    from exchange.model.versions.rules_version import NEWEST_RULES
 
     nodes = [answer.nodes[0] for answer in ask_nodes(app).answers]
     old = [f"{node.name} runs {node.version}" for node in nodes if rules_of(node)[1] < NEWEST_RULES]

@@ -27,7 +27,7 @@ def show(app: App) -> None:
     Example:
       exctl edition show
     """
-    from exchange.model.editions import DEFAULTS, default_of, edition_notice, parse_edition
+    from exchange.model.venue.editions import DEFAULTS, default_of, edition_notice, parse_edition
     from exchange.venue.edition import configured_overrides
 
     async def read(client: AsyncClient) -> tuple[Any, dict[str, Any]]:

@@ -173,7 +173,7 @@ def upgrade(app: App, data: Path, yes: bool) -> None:
     Examples:
       exctl journal upgrade --data ./var/data/nodes/n1/data
     """
-    from exchange.model.engine_version import ENGINE_VERSION
+    from exchange.model.versions.engine_version import ENGINE_VERSION
     from exchange.node.data.open_data import has_own_rules
     from exchange.node.data.rules_migration import upgrade as go_on
     from storage.data_directory import DataDirectory
@@ -259,9 +259,9 @@ def _rows(index: int, raw: bytes) -> Iterator[dict[str, Any]]:
     """One row a command; one without a command for an entry that only moves time."""
     import msgspec
 
-    from exchange.model.codec import command_records, decode_command, decode_entry_head
     from exchange.model.command import CommandKind
     from exchange.model.layout import CodecError
+    from exchange.model.wire.codec import command_records, decode_command, decode_entry_head
 
     try:
         head = decode_entry_head(raw)

@@ -102,7 +102,7 @@ def rebuild(app: App, name: str, yes: bool) -> None:
     from rich.console import Console
     from rich.progress import Progress
 
-    from exchange.services.runtime.rebuild_request import check_rebuildable, rebuild_service
+    from exchange.services.runtime.state.rebuild_request import check_rebuildable, rebuild_service
 
     check_rebuildable(name := name.strip().lower())
     confirm(f"{name} is unavailable or incomplete until it has caught up", name, yes=yes)
@@ -129,7 +129,7 @@ def forget(app: App, name: str, yes: bool) -> None:
     Examples:
       exctl service forget kafka --yes
     """
-    from exchange.services.runtime.consumer import forget_consumer
+    from exchange.services.runtime.link.consumer import forget_consumer
 
     confirm(f"retention may then drop events that {name} has not stored", name, yes=yes)
     app.run(lambda client: forget_consumer(client, name))

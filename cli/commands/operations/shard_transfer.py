@@ -12,7 +12,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.params import CODE, NUMBER
 from cli.framework.verb import App, Verb, member_option, request_id_option, with_app, yes_option
-from exchange.model.shard_moves import RUNNING, Problem
+from exchange.model.store.shard_moves import RUNNING, Problem
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

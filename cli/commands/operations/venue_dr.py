@@ -18,7 +18,7 @@ from cli.framework.output import warn
 from cli.framework.verb import App, Verb, reason_option, with_app, yes_option
 from cli.inspection.offline import file_errors
 from cli.local.local_exchange import running, stop
-from exchange.model.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10
 
 if TYPE_CHECKING:
     from cli.recovery.failback import Change
@@ -182,7 +182,7 @@ def _endpoints(change: Change) -> str:
 def _halt(app: App, change: Change) -> None:
     """A market-wide halt of the whole venue: the mirror spreads it to the other shards."""
     from exchange.client import RefusedError
-    from exchange.model.shards import ALREADY_SO
+    from exchange.model.store.shards import ALREADY_SO
 
     async def halt() -> None:
         async with app.connection.client(endpoint=_endpoints(change), routed=False) as client:

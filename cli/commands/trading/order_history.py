@@ -13,7 +13,7 @@ from cli.framework.params import Whole
 from cli.framework.scales import Scale
 from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, member_option, with_app
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 
 if TYPE_CHECKING:
     from exchange.api.v1.order_history_service_pb2 import FillRecord, LostActivity, OrderRecord

@@ -15,7 +15,7 @@ SEARCHED_EVENTS = 100_000
 async def last_reason(client: AsyncClient, order: Order) -> int:
     """The newest reason in the order's reports; 0 if the events searched hold none."""
     from exchange.client.errors import SeqNotAvailableError
-    from exchange.model.shards import shard_number
+    from exchange.model.store.shards import shard_number
 
     names = {row.number: row.name for row in await client.shards()}
     if name := names.get(shard_number(order.order_id)):

@@ -16,9 +16,9 @@ from exchange.backtest.readers.recording import Recording, merged
 from exchange.backtest.readers.source import Levels, level_changes
 from exchange.client import AsyncClient, cancel_order, instrument, new_id, new_order, replace_order
 from exchange.client.messages import AccountLimits
-from exchange.model.decimals import decimal_places
 from exchange.model.enums import ExecType, OrderFlag, Phase
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.decimals import decimal_places
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
 from exchange.sim.results import REASONS
 

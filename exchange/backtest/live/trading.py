@@ -17,7 +17,7 @@ from exchange.client import AsyncClient, Command, cancel_order, new_id, new_orde
 from exchange.client.orders.session import OrderSession
 from exchange.errors import OperatorFault
 from exchange.model.enums import ExecType, Phase, Side
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
 from exchange.sim import Book, Level
 from exchange.sim.directory import units_of

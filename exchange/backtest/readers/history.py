@@ -10,13 +10,13 @@ from msgspec.structs import asdict
 from exchange.backtest import messages as m
 from exchange.backtest.readers.source import Reader
 from exchange.errors import OperatorFault
-from exchange.feeds.order_queues import NEEDS_NATIVE, Action, unpack_changes
-from exchange.feeds.public_market import PublicMarket
-from exchange.model.corporate_action import InstrumentSplit
-from exchange.model.decimals import parse_units
+from exchange.feeds.market.order_queues import NEEDS_NATIVE, Action, unpack_changes
+from exchange.feeds.market.public_market import PublicMarket
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import Phase
-from exchange.model.event_scan import kinds_of
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.notation.decimals import parse_units
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
 from exchange.services.runtime.history.archive import Archive

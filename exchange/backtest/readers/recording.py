@@ -16,7 +16,7 @@ from exchange.backtest import messages as m
 from exchange.backtest.messages import HIDDEN, TRADE, Contract, DataError, Message, displayed
 from exchange.backtest.readers import itch, lobster, tardis
 from exchange.backtest.readers.source import DataFile, Reader, Selection
-from exchange.model.spelling import suggestion
+from exchange.model.notation.spelling import suggestion
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
 from exchange.sim import arguments as a

@@ -9,7 +9,7 @@ from itertools import islice
 
 from exchange.backtest import messages as m
 from exchange.backtest.readers.source import Reader, level_changes
-from exchange.model.decimals import parse_units
+from exchange.model.notation.decimals import parse_units
 from exchange.sim.arguments import Memo
 
 HEADINGS = frozenset({"exchange", "symbol", "timestamp", "local_timestamp"})

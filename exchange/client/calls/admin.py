@@ -19,7 +19,7 @@ from exchange.client.calls.instrument_terms import InstrumentTerms, set_terms
 from exchange.client.decimals import Number, check_number, price_units, quantity_units, scaled
 from exchange.client.orders.commands import new_id
 from exchange.model.enums import AssetClass, StpMode
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import LARGE_QTY_MAX, NOTIONAL_MAX, PRICE_DECIMALS, QTY_MAX
 
 

@@ -9,7 +9,7 @@ from exchange.client.api_number import number
 from exchange.client.calls.generated import PlainCalls
 from exchange.client.orders.commands import new_id
 from exchange.model.enums import AssetClass, Phase
-from exchange.model.trading_rules import ScheduleStep
+from exchange.model.market.trading_rules import ScheduleStep
 
 
 class AuctionCalls(PlainCalls):

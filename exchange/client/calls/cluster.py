@@ -16,8 +16,8 @@ from exchange.client.calls.generated import PlainCalls
 from exchange.client.errors import Fault, OutcomeUnknownError, read_fault
 from exchange.client.shards.routing import Call as Routed
 from exchange.client.transport.retry import Attempts, is_ambiguous
-from exchange.model.rules_version import RULES_8
-from exchange.model.shards import STALE_DIRECTORY
+from exchange.model.store.shards import STALE_DIRECTORY
+from exchange.model.versions.rules_version import RULES_8
 
 Question = TypeVar("Question")
 Answer = TypeVar("Answer")

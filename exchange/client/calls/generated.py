@@ -32,8 +32,8 @@ from exchange.model.enums import AssetClass
 from exchange.model.enums import Phase
 from exchange.model.enums import Side
 from exchange.model.enums import Standing
-from exchange.model.perpetual import IncomeKind
-from exchange.model.perpetual import MarginMode
+from exchange.model.money.perpetual import IncomeKind
+from exchange.model.money.perpetual import MarginMode
 from google.protobuf import timestamp_pb2
 from exchange.client.api_number import number
 from exchange.client.calls.reference_data import ReferenceDataCalls

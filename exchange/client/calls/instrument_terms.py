@@ -11,7 +11,7 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.api_number import number
 from exchange.client.decimals import Number, amount_text, price_units, scaled
 from exchange.model.enums import Allocation, DayCount, ExerciseStyle, OptionType, ShortSaleRule
-from exchange.model.price_scale import PriceScale, tick_rows
+from exchange.model.notation.price_scale import PriceScale, tick_rows
 
 _PERCENT_DECIMALS = 4
 _ENUMS: dict[str, type[IntEnum]] = {

@@ -20,7 +20,7 @@ from exchange.client.shards.session import RoutedSession
 from exchange.client.shards.streams import routed_messages
 from exchange.client.transport.streams import Call, ResumingStream
 from exchange.model.enums import BookKind, OrderFlag, OrdType, Side, StpMode, TimeInForce
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 
 
 class OrderCalls(PlainCalls):

@@ -17,7 +17,7 @@ from exchange.client.decimals import Number
 from exchange.client.errors import ClientError, UnavailableError
 from exchange.client.shards.streams import routed_messages
 from exchange.client.transport.streams import ResumingStream, messages_of, news
-from exchange.model.decimals import parse_decimal
+from exchange.model.notation.decimals import parse_decimal
 from exchange.rpc.catalogue import Rpc, rpc_of
 
 

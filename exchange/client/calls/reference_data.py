@@ -11,7 +11,7 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.client.calls.generic import GenericCalls
 from exchange.client.decimals import Number, price_units, quantity_units
 from exchange.client.errors import ClientError, NotFoundError
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 
 log = logging.getLogger("lockstep.client")
 

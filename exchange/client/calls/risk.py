@@ -12,7 +12,7 @@ from exchange.client.calls.generated import PlainCalls
 from exchange.client.decimals import Number, price_units, quantity_units
 from exchange.client.orders.commands import new_id
 from exchange.client.shards.portfolios import summed
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 
 
 class RiskCalls(PlainCalls):

@@ -25,7 +25,7 @@ from exchange.client.transport.streams import (
     messages_of,
     read_message,
 )
-from exchange.model.event_scan import Kinds
+from exchange.model.batches.event_scan import Kinds
 from exchange.rpc.catalogue import rpc_of
 
 REGISTRATION_S = 2.0

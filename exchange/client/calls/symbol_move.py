@@ -30,11 +30,11 @@ from exchange.client.errors import (
     UnavailableError,
 )
 from exchange.client.orders.commands import new_id
-from exchange.model import shard_moves as model
-from exchange.model.shard_moves import Move, Step
-from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import CONTROLS, HALTS, SYMBOLS, Control, Placement
-from exchange.model.stored_format import Unreadable, decode_stored
+from exchange.model.store import shard_moves as model
+from exchange.model.store.shard_moves import Move, Step
+from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.shards import CONTROLS, HALTS, SYMBOLS, Control, Placement
+from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
 

@@ -16,8 +16,8 @@ import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.errors import DETAILS_KEY, read_fault
-from exchange.model.price_scale import PRICE_SCALES_KEY
-from exchange.model.shards import ROUTING_KEY
+from exchange.model.notation.price_scale import PRICE_SCALES_KEY
+from exchange.model.store.shards import ROUTING_KEY
 
 Metadata = tuple[tuple[str, str], ...]
 RpcError = grpc.aio.AioRpcError

@@ -15,7 +15,7 @@ from exchange.client.calls.reference_data import ReferenceDataCalls
 from exchange.client.decimals import price_units, quantity_units
 from exchange.client.displayed import Displayed, displayed_number
 from exchange.client.orders.terms import Terms
-from exchange.model.decimals import parse_decimal
+from exchange.model.notation.decimals import parse_decimal
 
 _signature = functools.cache(inspect.signature)
 _TERMS = [one.name for one in dataclasses.fields(Terms) if str(one.type).startswith("Number")]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.api.v1 import runtime_service_pb2 as pb
-from exchange.model.batch import EventBatch
-from exchange.model.event_scan import Kinds
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import Kinds
 
 
 class Position(NamedTuple):

@@ -11,7 +11,7 @@ from exchange.api.v1.order_service_pb2 import CancelOrder, MassCancel, NewOrder,
 from exchange.client.api_number import number
 from exchange.client.decimals import Number, price_units
 from exchange.model.enums import BookKind, OrderFlag, OrdType, Side, StpMode, TimeInForce
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 from exchange.model.units import NS_PER_S
 
 MARKET = "market"

@@ -8,7 +8,7 @@ from exchange.api.v1.common_pb2 import ChangedTerms, OrderTerms
 from exchange.client.api_number import number
 from exchange.client.decimals import Number, amount_text, price_units, quantity_units
 from exchange.model.enums import PegType, TrailUnit
-from exchange.model.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 
 BASIS_POINTS = "bp"
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport
-from exchange.model.shards import WRONG_SHARD
+from exchange.model.store.shards import WRONG_SHARD
 
 
 def is_misrouted(result: CommandResult) -> bool:

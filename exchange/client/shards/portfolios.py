@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from decimal import Decimal, localcontext
 
 from exchange.api.v1.risk_service_pb2 import Balance, Portfolio
-from exchange.model.decimals import trimmed_text
+from exchange.model.notation.decimals import trimmed_text
 
 _AMOUNTS = [
     field.name

@@ -37,7 +37,7 @@ from exchange.client.transport.caller import Answer, Caller, Question
 from exchange.client.transport.retry import Attempts
 from exchange.model.enums import InstrumentStatus, KillScope, OrdStatus
 from exchange.model.reject import TEXT, RejectReason
-from exchange.model.shards import (
+from exchange.model.store.shards import (
     ALREADY_SO,
     STALE_DIRECTORY,
     WRONG_SHARD,

@@ -18,7 +18,7 @@ from exchange.client.orders.session import OrderSession
 from exchange.client.shards.calls import first_answer
 from exchange.client.shards.moved_symbols import is_duplicate
 from exchange.client.shards.routing import SYMBOL_MOVED, ShardRouting
-from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD
+from exchange.model.store.shards import STALE_DIRECTORY, WRONG_SHARD
 
 Results = list[pb.CommandResult]
 RETURN_S = 0.02

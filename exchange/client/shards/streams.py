@@ -25,7 +25,7 @@ from exchange.client.shards.arrivals import Arrivals, split_at_arrivals
 from exchange.client.shards.moved_symbols import without_moves
 from exchange.client.shards.routing import REDIRECT_S_MAX, ShardRouting
 from exchange.client.transport.streams import messages_of
-from exchange.model.shards import STALE_DIRECTORY, WRONG_SHARD, id_base
+from exchange.model.store.shards import STALE_DIRECTORY, WRONG_SHARD, id_base
 
 SEQ_BITS = 64
 SEQ_MASK = (1 << SEQ_BITS) - 1

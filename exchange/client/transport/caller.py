@@ -39,9 +39,9 @@ from exchange.client.transport.route import (
 from exchange.client.transport.shard_directory import ShardDirectory
 from exchange.client.transport.unreached import why_unreached
 from exchange.client.units_warning import UnitsCheck
-from exchange.model.instrument import NAME_PATTERN
-from exchange.model.price_scale import PRICE_SCALES_KEY, PriceScale
-from exchange.model.shards import PINNED, ROUTING_KEY
+from exchange.model.market.instrument import NAME_PATTERN
+from exchange.model.notation.price_scale import PRICE_SCALES_KEY, PriceScale
+from exchange.model.store.shards import PINNED, ROUTING_KEY
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub

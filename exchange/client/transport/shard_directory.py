@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable
 
 from exchange.api.v1.shard_service_pb2 import Shard
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 
 SESSION_BITS = 26
 NAMES_KEPT = 250_000

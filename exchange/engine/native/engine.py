@@ -43,12 +43,16 @@ from exchange.engine.risk_views import (
     TradeView,
 )
 from exchange.errors import InvariantViolation
-from exchange.model.dark import DarkIndication
-from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError, Layout
-from exchange.model.margin_records import OBLIGATION_CHANGED
-from exchange.model.record_store import StoredRecord
-from exchange.model.records import (
+from exchange.model.market.dark import DarkIndication
+from exchange.model.market.instrument import Account, Member
+from exchange.model.market.trading_rules import ScheduleStep, TradingRules
+from exchange.model.money.transfer import ObligationChanged
+from exchange.model.orders.terms import NO_TERMS
+from exchange.model.orders.trade_record import TRADE_ROW, TradeRecord
+from exchange.model.store.record_store import StoredRecord
+from exchange.model.wire.margin_records import OBLIGATION_CHANGED
+from exchange.model.wire.records import (
     ACCOUNT,
     DAY_END,
     MEMBER,
@@ -56,17 +60,13 @@ from exchange.model.records import (
     STORED_RECORD,
     TRADING_RULES,
 )
-from exchange.model.risk_records import (
+from exchange.model.wire.risk_records import (
     ACCOUNT_LIMITS,
     FEE_SCHEDULE,
     MEMBER_LIMITS,
     RESTRICTION,
     RISK_REFERENCE,
 )
-from exchange.model.terms import NO_TERMS
-from exchange.model.trade_record import TRADE_ROW, TradeRecord
-from exchange.model.trading_rules import ScheduleStep, TradingRules
-from exchange.model.transfer import ObligationChanged
 
 R = TypeVar("R", bound=msgspec.Struct)
 

@@ -16,27 +16,27 @@ from exchange.engine.reference.retirement.retired_ids import RUN_MAX
 from exchange.engine.reference.shards.parcel import PARCEL_LAYOUTS
 from exchange.engine.reference.snapshot.sections import SECTIONS
 from exchange.engine.retirement_views import USAGE
-from exchange.model import (
-    enums,
-    identity,
-    margin,
-    matching_rules,
-    perpetual,
-    reject,
-    risk,
-    runaway,
-    shard_transfer,
-)
+from exchange.model import enums, reject
 from exchange.model.command import CommandKind
-from exchange.model.currencies import MINOR_DECIMALS
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
-from exchange.model.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
-from exchange.model.records import COMMANDS, EVENTS
-from exchange.model.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
-from exchange.model.rules_version import NEWEST_RULES, RULES_8, RULES_9, RULES_10, rules_needed
-from exchange.model.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
-from exchange.model.transfer import LEGS_MAX, OBLIGATIONS_MAX
+from exchange.model.market import matching_rules, runaway
+from exchange.model.money import margin, perpetual, risk
+from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
+from exchange.model.notation.currencies import MINOR_DECIMALS
+from exchange.model.orders import identity
+from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
+from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
+from exchange.model.store import shard_transfer
+from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
+from exchange.model.versions.rules_version import (
+    NEWEST_RULES,
+    RULES_8,
+    RULES_9,
+    RULES_10,
+    rules_needed,
+)
+from exchange.model.wire.records import COMMANDS, EVENTS
 
 _TYPES = {
     "u8": "uint8_t",

@@ -7,16 +7,16 @@ from typing import Any
 import msgspec
 
 from exchange.engine.perpetual_views import PerpetualPositionView, PerpetualView, WalletView
-from exchange.model import margin_records as m
 from exchange.model.event import OrderState
-from exchange.model.instrument import Instrument
 from exchange.model.layout import Layout
-from exchange.model.margin import MarginTerms, MarkChanged
-from exchange.model.matching_rules import MatchingRules, PriceBandChanged
-from exchange.model.perpetual_records import PERPETUAL_TERMS
-from exchange.model.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
-from exchange.model.runaway import RunawayLimits
-from exchange.model.terms import OrderTerms
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
+from exchange.model.market.runaway import RunawayLimits
+from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.orders.terms import OrderTerms
+from exchange.model.wire import margin_records as m
+from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
+from exchange.model.wire.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
 
 
 class ForesightRow(msgspec.Struct, frozen=True, gc=False):

@@ -10,11 +10,11 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import CALL_PHASES
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
-from exchange.model.codec import encode_event
 from exchange.model.enums import Phase
 from exchange.model.event import BboChanged, Event, PhaseChanged, Requeued
-from exchange.model.risk_event import EmergencyClosed
-from exchange.model.rules_version import RULES_9
+from exchange.model.money.risk_event import EmergencyClosed
+from exchange.model.versions.rules_version import RULES_9
+from exchange.model.wire.codec import encode_event
 
 _CONTINUOUS = Phase.CONTINUOUS.value
 

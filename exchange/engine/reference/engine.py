@@ -107,16 +107,6 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
-from exchange.model.codec import (
-    COMMAND_NO_TIMER,
-    BatchStatus,
-    CommandRecord,
-    command_records,
-    decode_command,
-    decode_command_record,
-    decode_entry_head,
-    encode_batch,
-)
 from exchange.model.command import (
     CancelOrder,
     CommandKind,
@@ -131,16 +121,26 @@ from exchange.model.command import (
     SessionOpened,
 )
 from exchange.model.event import CommandIgnored
-from exchange.model.histories import StartHistory
-from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
-from exchange.model.record_store import PutRecord, StoredRecord
-from exchange.model.retirement import RecallOrder, RecallTrade
-from exchange.model.rules_version import RULES_8, ActivateRules
-from exchange.model.trade_record import TradeRecord
-from exchange.model.trading_rules import ScheduleStep, TradingRules
-from exchange.model.transfer import ObligationChanged
+from exchange.model.market.instrument import Account, Member
+from exchange.model.market.trading_rules import ScheduleStep, TradingRules
+from exchange.model.money.transfer import ObligationChanged
+from exchange.model.orders.retirement import RecallOrder, RecallTrade
+from exchange.model.orders.trade_record import TradeRecord
+from exchange.model.store.histories import StartHistory
+from exchange.model.store.record_store import PutRecord, StoredRecord
 from exchange.model.units import TEXT_MAX
+from exchange.model.versions.rules_version import RULES_8, ActivateRules
+from exchange.model.wire.codec import (
+    COMMAND_NO_TIMER,
+    BatchStatus,
+    CommandRecord,
+    command_records,
+    decode_command,
+    decode_command_record,
+    decode_entry_head,
+    encode_batch,
+)
 
 _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     NewOrder: new_order,

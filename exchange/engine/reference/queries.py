@@ -16,7 +16,7 @@ from exchange.engine.port import (
 from exchange.engine.reference.book.order import IdKey, Order
 from exchange.engine.reference.orders.identity import current
 from exchange.engine.reference.state import Listing, State
-from exchange.model.dark import DarkIndication
+from exchange.model.market.dark import DarkIndication
 
 
 def instruments(state: State) -> list[InstrumentView]:

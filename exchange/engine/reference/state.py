@@ -40,7 +40,6 @@ from exchange.engine.reference.retirement.retired_ids import RetiredIds
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.engine.retirement_views import RetiredId
 from exchange.errors import InvariantViolation
-from exchange.model.dark import is_dark
 from exchange.model.enums import (
     AssetClass,
     HaltScope,
@@ -52,14 +51,15 @@ from exchange.model.enums import (
     Side,
     TimeInForce,
 )
-from exchange.model.identity import former_id_key, id_key
-from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.margin import MarginTerms, MarkChanged, SuppliedMark
+from exchange.model.market.dark import is_dark
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.market.trading_rules import DayEnd
+from exchange.model.money.margin import MarginTerms, MarkChanged, SuppliedMark
+from exchange.model.orders.identity import former_id_key, id_key
+from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import DEFAULT_WINDOW
-from exchange.model.rules_version import NEWEST_RULES, RULES_9, RULES_10
-from exchange.model.trading_rules import DayEnd
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9, RULES_10
 
 _GTD = TimeInForce.GTD.value
 _AT_THE_CLOSE = TimeInForce.AT_THE_CLOSE.value

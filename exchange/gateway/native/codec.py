@@ -11,11 +11,11 @@ from array import array
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.native._codec import Codec
-from exchange.model.batch import Outcome
-from exchange.model.excerpt import Excerpt
-from exchange.model.instrument import Instrument
+from exchange.model.batches.batch import Outcome
+from exchange.model.batches.excerpt import Excerpt
+from exchange.model.market.instrument import Instrument
 from exchange.model.reject import TEXT
 from exchange.rpc.translate.field_checks import check_count
 from exchange.rpc.translate.order_codec import (

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from exchange.gateway.ouch import messages as m
 from exchange.model.enums import OrderFlag, TimeInForce
 from exchange.model.event import OrderState
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 
 Shape = tuple[int, int]

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
-from exchange.feeds import soupbintcp as soup
+from exchange.feeds.readers import soupbintcp as soup
 from exchange.gateway.ouch.changes import is_valid_size, refusal_of, repeats
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
@@ -28,7 +28,7 @@ from exchange.gateway.ouch.reports import Reports
 from exchange.gateway.ouch.requests import Requests, has_time_to_live
 from exchange.gateway.ouch.stream import Stream
 from exchange.gateway.session.logged_session import close_session, open_session
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.access_log import ORIGIN, Origin
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.permissions import Permission, require

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch.reports import CANCEL_CODES, DAY_END, Reports
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 
 
 class Receiver(Protocol):

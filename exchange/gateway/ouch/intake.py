@@ -8,7 +8,7 @@ from functools import partial
 from typing import Protocol
 
 from exchange.errors import ExchangeError
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.ports import Core, Orders
 

@@ -12,9 +12,9 @@ from exchange.gateway.ouch.connection import RUN, Connection
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
 from exchange.gateway.ouch.messages import Port
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AccountChanged, InstrumentChanged
-from exchange.model.event_scan import kinds_of
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.tls_context import renewing_context
 from exchange.rpc.ports import Core

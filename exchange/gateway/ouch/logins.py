@@ -13,7 +13,7 @@ from contextlib import suppress
 from itertools import takewhile
 
 from exchange.errors import ClientFault
-from exchange.feeds.soupbintcp import Login
+from exchange.feeds.readers.soupbintcp import Login
 from exchange.rpc.access.auth import PEER_KEY, AuthContext
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.identities import KEY_PREFIX, KEYS, invalid_token

@@ -5,9 +5,9 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple
 
-from exchange.feeds.soupbintcp import SEQUENCED, SoupError
+from exchange.feeds.readers.soupbintcp import SEQUENCED, SoupError
 from exchange.model.enums import CancelReason, OrderFlag, Side, TimeInForce
-from exchange.model.order_state import OrderState
+from exchange.model.orders.order_state import OrderState
 from exchange.model.reject import RejectReason as R
 
 ENTER = Struct(">x14scI8sII4sccxIc")

@@ -13,21 +13,21 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.soupbintcp import SEQUENCED
+from exchange.feeds.readers.soupbintcp import SEQUENCED
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
 from exchange.gateway.ouch.requests import TEMPLATES
 from exchange.gateway.ouch.tokens import Adopted, Replaced
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import event_at, event_spans
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import CancelReason, OrdType, TimeInForce
-from exchange.model.event_scan import kinds_of
-from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES
-from exchange.model.order_record import ORDER_STATE
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES
+from exchange.model.orders.order_record import ORDER_STATE
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk_event import TradeBusted, TradeCorrected
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import event_at, event_spans
 
 _IGNORED = frozenset({R.DUPLICATE_CL_ORD_ID, R.UNKNOWN_ORDER, R.TOO_LATE})
 """OUCH does not answer a used token, or a request about an order that is gone."""

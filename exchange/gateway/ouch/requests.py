@@ -13,16 +13,16 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
-from exchange.feeds.soupbintcp import SoupError
+from exchange.feeds.readers.soupbintcp import SoupError
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
 from exchange.gateway.ouch.changes import Refusal, Shape, shape_of
-from exchange.model.codec import encode_command
 from exchange.model.command import CancelOrder, NewOrder, NewOrderWithTerms, ReplaceOrder
 from exchange.model.enums import OrderFlag, OrdType, TimeInForce
-from exchange.model.nasdaq_limits import PRICE_UNIT, price_refusal
-from exchange.model.terms import OrderTerms
+from exchange.model.notation.nasdaq_limits import PRICE_UNIT, price_refusal
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import encode_command
 
 UNSUPPORTED = int(OrderFlag.TRIGGER_ON_MARK | OrderFlag.TRIGGER_ON_INDEX)
 """Flags that every rules version rejects, so that an unknown display gets a numbered answer."""

@@ -14,12 +14,12 @@ import msgspec
 
 from exchange.config.node_config import OuchConfig
 from exchange.errors import ClientFault
-from exchange.feeds.soupbintcp import Login
+from exchange.feeds.readers.soupbintcp import Login
 from exchange.gateway.ouch.messages import START_OF_DAY, system_event
 from exchange.gateway.ouch.reports import Reports
 from exchange.gateway.ouch.tokens import Adopted, Adoption
-from exchange.model.codec import encode_command
-from exchange.model.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.wire.codec import encode_command
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused
 

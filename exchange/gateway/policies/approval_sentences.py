@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from exchange.feeds.directory import Directory
-from exchange.model.decimals import decimal_text
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import KillScope
-from exchange.model.price_scale import PriceScale
-from exchange.model.trade_record import TradeRecord
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.trade_record import TradeRecord
 
 TEMPLATES = {
     "AdjustCashRequest": "{credit} {amount} {currency} {to} {owner}",

@@ -12,11 +12,11 @@ from google.protobuf.descriptor import MethodDescriptor
 from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest, UpdateAccountResponse
 from exchange.errors import ClientFault
-from exchange.feeds.records import UnreadableRecord
+from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.gateway.services.access.new_accounts import is_cash_only, set_cash_only
 from exchange.gateway.services.managed_records import write_record
-from exchange.gateway.services.new_accounts import is_cash_only, set_cash_only
 from exchange.model.enums import Standing
-from exchange.model.instrument import Account
+from exchange.model.market.instrument import Account
 from exchange.rpc.access.identities import POLICIES
 from exchange.rpc.access.kyc_status import (
     APPROVED,

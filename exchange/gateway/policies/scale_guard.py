@@ -6,7 +6,7 @@ from typing import Any
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
 from exchange.rpc.translate.named import refuse_scaled

@@ -20,14 +20,13 @@ from google.protobuf.message import DecodeError
 
 from exchange.api.v1.options_pb2 import Rules
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.feeds.shard_map import ShardMap
-from exchange.model import histories
-from exchange.model.codec import encode_command
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.shard_map import ShardMap
 from exchange.model.enums import InstrumentStatus, KillScope
-from exchange.model.record_store import ANY_VERSION, PutRecord
 from exchange.model.reject import RejectReason
-from exchange.model.shards import (
+from exchange.model.store import histories
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.shards import (
     ALREADY_SO,
     COMPARED,
     CONTROLS,
@@ -39,6 +38,7 @@ from exchange.model.shards import (
     STALE_DIRECTORY,
     Control,
 )
+from exchange.model.wire.codec import encode_command
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.call import Call, Handler

@@ -15,8 +15,8 @@ from exchange.engine.risk_pages import RiskPlace, account_restrictions
 from exchange.errors import ClientFault
 from exchange.gateway.policies.sub_account_stops import is_inherited, mark_inherited
 from exchange.model.enums import KillScope
-from exchange.model.risk import AccountLimits
-from exchange.model.shards import MIRROR
+from exchange.model.money.risk import AccountLimits
+from exchange.model.store.shards import MIRROR
 from exchange.rpc.access.kyc_status import find_account
 from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, sub_accounts
 from exchange.rpc.call import Call, Handler

@@ -13,9 +13,9 @@ from typing import Any, Protocol, TypedDict, TypeVar
 
 from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.errors import ClientFault, InvariantViolation
-from exchange.model.codec import encode_command
 from exchange.model.command import Command
-from exchange.model.records import COMMAND_KIND
+from exchange.model.wire.codec import encode_command
+from exchange.model.wire.records import COMMAND_KIND
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core

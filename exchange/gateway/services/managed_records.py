@@ -9,9 +9,9 @@ from typing import Protocol, TypeVar
 
 import msgspec
 
-from exchange.model.codec import encode_command
-from exchange.model.record_store import DeleteRecord, PutRecord
-from exchange.model.shards import SHARED_NAMESPACES
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.shards import SHARED_NAMESPACES
+from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused

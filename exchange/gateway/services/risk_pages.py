@@ -7,9 +7,9 @@ from typing import Any
 
 from exchange.engine.risk_views import InstrumentRiskView
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core

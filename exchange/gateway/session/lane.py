@@ -12,7 +12,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
 from exchange.gateway.policies.shard_guard import refuse_stale_directory
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.access_log import ORIGIN, Origin
 from exchange.rpc.access.principal import member_id_of
 from exchange.rpc.call import Call, NestedCalls

@@ -6,11 +6,11 @@ import asyncio
 import uuid
 
 from exchange.errors import NotLeader, NotServing, OutcomeUnknown, Overloaded
-from exchange.model.batch import Outcome
-from exchange.model.codec import encode_command
+from exchange.model.batches.batch import Outcome
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import SessionClosed, SessionOpened
 from exchange.model.event import SessionChanged
-from exchange.model.event_scan import kinds_of
+from exchange.model.wire.codec import encode_command
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 from exchange.rpc.translate.admin_outcome import raise_if_refused

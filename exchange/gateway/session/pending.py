@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 
 from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
-from exchange.model.batch import Outcome
-from exchange.model.codec import split_commands
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import LOWERS_RISK
+from exchange.model.wire.codec import split_commands
 from exchange.rpc.access.access_log import ORIGIN, Origin
 from exchange.rpc.ports import Core, Orders
 from exchange.rpc.translate.order_codec import RefusedCommand, SessionMessage

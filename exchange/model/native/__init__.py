@@ -1,1 +1,1 @@
-"""The native event scanner behind `exchange.model.event_scan`."""
+"""The native event scanner behind `exchange.model.batches.event_scan`."""

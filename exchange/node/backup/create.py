@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from exchange import __version__
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.backup import layout
 from exchange.node.backup.layout import BackupError, Manifest, framed, write_part
 from exchange.node.data import node_identity as identity

@@ -11,15 +11,15 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple, TypeVar
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model import shard_moves as model
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AccountChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.record_store import RecordChanged
-from exchange.model.shard_moves import Debit, Move, Step, Total
-from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import HOME_KEY, MAP, SELF, SELF_KEY, SYMBOLS, Placement
-from exchange.model.stored_format import decode_stored
+from exchange.model.store import shard_moves as model
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shard_moves import Debit, Move, Step, Total
+from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.shards import HOME_KEY, MAP, SELF, SELF_KEY, SYMBOLS, Placement
+from exchange.model.versions.stored_format import decode_stored
 from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
 from exchange.node.backup.restore import earliest_index
 

@@ -13,10 +13,10 @@ from typing import Final, NamedTuple, TypeVar
 import msgspec
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.feeds.history import History
-from exchange.model.batch import EventBatch
-from exchange.model.codec import decode_entry_head
-from exchange.model.packed_batch import unpack
+from exchange.feeds.index.history import History
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.packed_batch import unpack
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
 from exchange.node.data.forking import halt_fact
 from exchange.node.data.node_identity import PROMISED_KEY

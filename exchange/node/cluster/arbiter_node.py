@@ -15,7 +15,7 @@ from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
 from exchange.gateway.server import GatewayServer
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.link_certificates import LinkCertificates

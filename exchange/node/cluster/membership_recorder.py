@@ -11,9 +11,9 @@ import logging
 from collections.abc import Callable
 
 from exchange.errors import ExchangeError, NotServing
-from exchange.model.codec import encode_command
 from exchange.model.command import RecordMembership
 from exchange.model.units import TEXT_MAX
+from exchange.model.wire.codec import encode_command
 from exchange.node.market.core import MarketCore
 from replication.register import RegisterValue
 

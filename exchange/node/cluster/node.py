@@ -23,9 +23,9 @@ from exchange.config.address import join_address
 from exchange.config.cluster_config import ClusterConfig
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import InvariantViolation, OperatorFault
-from exchange.model.codec import decode_entry_head
-from exchange.model.engine_version import ENGINE_VERSION
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.model.versions.rules_version import NEWEST_RULES
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.link_certificates import LinkCertificates

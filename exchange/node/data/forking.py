@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from exchange.model.command import Command, EpochStarted, Halt
-from exchange.model.histories import Fork, StartHistory
-from exchange.model.rules_version import RULES_10
+from exchange.model.store.histories import Fork, StartHistory
+from exchange.model.versions.rules_version import RULES_10
 from replication.protocol.remote_copy import PROMOTION_EPOCHS
 from storage.meta import LmdbMeta
 

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from exchange.config.node_config import NodeConfig
-from exchange.model.engine_version import ENGINE_VERSION
-from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.model.versions.rules_version import NEWEST_RULES
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError
 from storage.marker import read_marker

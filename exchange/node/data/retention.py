@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from exchange.config.node_config import RetentionConfig
-from exchange.model.codec import decode_entry_head
-from exchange.model.histories import Fork, distance
+from exchange.model.store.histories import Fork, distance
+from exchange.model.wire.codec import decode_entry_head
 from storage.data_directory import DataDirectory
 
 DAY_NS: Final = 86_400 * 1_000_000_000

@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping
 import msgspec
 
 from exchange.errors import ClientFault
-from exchange.model.codec import command_kinds, extended_kinds
 from exchange.model.command import Command, CommandKind
-from exchange.model.record_store import PutRecord
-from exchange.model.rules_version import NEWEST_RULES, RULES_10, ActivateRules
-from exchange.model.venue_settings import EDITION, POLICIES
+from exchange.model.store.record_store import PutRecord
+from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10, ActivateRules
+from exchange.model.wire.codec import command_kinds, extended_kinds
 from exchange.rpc.translate.newer_rules import refuse_newer_kind
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from exchange.feeds.retired import RETIRED_RETRIES, RetiredWork
-from exchange.model.batch import EventBatch, Outcome
+from exchange.feeds.index.retired import RETIRED_RETRIES, RetiredWork
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.submission import Submission
 

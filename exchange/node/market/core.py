@@ -26,23 +26,23 @@ from typing import Any, NamedTuple, TypeVar
 from exchange.engine.capture import Captured, SnapshotBytes
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing, Overloaded
-from exchange.feeds.history import History
-from exchange.feeds.history_range import range_digest
+from exchange.feeds.index.history import History
+from exchange.feeds.index.history_range import range_digest
 from exchange.feeds.projections import Projections
-from exchange.feeds.records import UnreadableRecord
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.feeds.statistics import Statistics
-from exchange.gateway.services.latency_servicer import fairness_of
+from exchange.gateway.services.cluster.latency_servicer import fairness_of
 from exchange.ledger.ledger import Ledger
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import command_kinds, decode_entry_head, encode_command
+from exchange.model.batches.batch import EventBatch, Outcome
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import LOWERS_RISK, Command, EpochStarted, Halt
 from exchange.model.event import TradingDayChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.histories import Fork
-from exchange.model.record_store import ANY_VERSION, PutRecord, RecordChanged
-from exchange.model.risk_event import EmergencyClosed
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.shards import HALTED_KEY, SELF
+from exchange.model.money.risk_event import EmergencyClosed
+from exchange.model.store.histories import Fork
+from exchange.model.store.record_store import ANY_VERSION, PutRecord, RecordChanged
+from exchange.model.store.shards import HALTED_KEY, SELF
+from exchange.model.versions.rules_version import RULES_9, RULES_10
+from exchange.model.wire.codec import command_kinds, decode_entry_head, encode_command
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
 from exchange.node.market.answers import Answers

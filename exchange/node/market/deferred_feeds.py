@@ -15,10 +15,10 @@ from collections.abc import Callable
 
 from exchange.feeds.statistics import Statistics
 from exchange.ledger.ledger import Ledger
-from exchange.model.batch import EventBatch
-from exchange.model.codec import join_batches
-from exchange.model.event_scan import kinds_of
-from exchange.model.histories import HistoryStarted
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.store.histories import HistoryStarted
+from exchange.model.wire.codec import join_batches
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.latency import Latencies
 

@@ -8,8 +8,8 @@ from typing import Any
 from exchange.engine.build import AUTO, EXTENSION, build_engine
 from exchange.engine.port import Engine
 from exchange.errors import check
-from exchange.feeds.history import History
-from exchange.model.batch import EventBatch
+from exchange.feeds.index.history import History
+from exchange.model.batches.batch import EventBatch
 from exchange.model.built_from import why_absent
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.data_directory import DataDirectory

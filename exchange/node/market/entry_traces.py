@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
-from exchange.feeds.directory import Directory
-from exchange.model.codec import command_records, decode_command, encode_entry
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.wire.codec import command_records, decode_command, encode_entry
 from exchange.rpc.access.access_log import ORIGIN
 from exchange.sequencer.latency import STAGES
 from exchange.sequencer.sequencer import Draft

@@ -26,13 +26,13 @@ from exchange.config.node_config import BACKDATE_VARIABLE, NodeConfig, Retention
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
-from exchange.feeds.history import History
+from exchange.feeds.index.history import History
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.server import GatewayServer
-from exchange.gateway.services.runtime_servicer import consumer_positions
-from exchange.model.editions import edition_notice
-from exchange.model.rules_version import NEWEST_RULES, RULES_8
-from exchange.model.venue_settings import EDITION, POLICIES
+from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
+from exchange.model.venue.editions import edition_notice
+from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
 from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.data.forking import Forking, halt_below
 from exchange.node.data.open_data import note_own_rules

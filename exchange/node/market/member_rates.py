@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from math import ceil
 
 from exchange.errors import Overloaded
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 
 log = logging.getLogger("lockstep.node")
 

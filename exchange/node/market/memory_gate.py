@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 
 from exchange.errors import Overloaded
-from exchange.model.codec import command_kinds
 from exchange.model.command import LOWERS_RISK, CommandKind
+from exchange.model.wire.codec import command_kinds
 
 SPARE_COMMANDS = 100_000
 """Each cancel uses an id, so a member gets only this many more than there are orders."""

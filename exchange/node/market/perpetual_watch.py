@@ -10,8 +10,8 @@ from prometheus_client.core import GaugeMetricFamily
 
 from exchange.engine.perpetual_views import PerpetualView
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.instrument import Instrument
-from exchange.model.perpetual import RATE_SCALE
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import RATE_SCALE
 from exchange.model.units import CASH_DECIMALS
 from exchange.node.market.core import MarketCore
 

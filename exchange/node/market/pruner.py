@@ -20,7 +20,7 @@ from functools import partial
 from typing import Any, Final, ParamSpec, TypeVar
 
 from exchange.config.node_config import RetentionConfig
-from exchange.feeds.history import History
+from exchange.feeds.index.history import History
 from exchange.node.data.retention import first_kept, held_for_consumers
 from exchange.sequencer.ports import ReplicatedLog
 from storage.archive import ArchiveChild, ArchiveError, expire

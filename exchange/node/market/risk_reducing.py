@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from exchange.feeds.records import Records, UnreadableRecord, decode_record
-from exchange.model.codec import decode_command, decode_command_record, split_commands
+from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_record
 from exchange.model.command import LOWERS_RISK, Command, CommandKind, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
-from exchange.model.identity import SESSION_SCOPES
-from exchange.model.payments import ASSETS, AssetTerms
-from exchange.model.record_store import DeleteRecord, PutRecord
-from exchange.model.shards import COMPARED, CONTROLS, COPIED
+from exchange.model.money.payments import ASSETS, AssetTerms
+from exchange.model.orders.identity import SESSION_SCOPES
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.shards import COMPARED, CONTROLS, COPIED
+from exchange.model.wire.codec import decode_command, decode_command_record, split_commands
 from exchange.rpc.access.identities import (
     CONSUMERS,
     INVITATIONS,

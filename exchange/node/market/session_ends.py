@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 
 from exchange.errors import NotServing
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import SessionChanged
-from exchange.model.event_scan import kinds_of
 
 _TOLD = kinds_of(SessionChanged)
 

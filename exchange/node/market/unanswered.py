@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable
 
 from exchange.errors import ExchangeError
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.sequencer.submission import Submission
 
 

@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from typing import NamedTuple
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent, SubscribeAccessEventsResponse
-from exchange.model.batch import Outcome
+from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.permissions import role_of
 from exchange.rpc.access.principal import Principal
 

@@ -31,7 +31,7 @@ import msgspec
 
 from exchange.errors import ClientFault, OperatorFault
 from exchange.files.documents import load
-from exchange.model.instrument import NAME_PATTERN
+from exchange.model.market.instrument import NAME_PATTERN
 from exchange.rpc.access.principal import NOBODY, Principal
 
 MEMBER_KEY = "lockstep-member"

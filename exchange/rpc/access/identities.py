@@ -15,10 +15,10 @@ import time
 import msgspec
 
 from exchange.errors import ClientFault
-from exchange.feeds.records import Records
-from exchange.feeds.shard_map import ShardMap
-from exchange.model import histories
-from exchange.model.venue_settings import POLICIES as POLICIES  # noqa: PLC0414 - released
+from exchange.feeds.refdata.records import Records
+from exchange.feeds.refdata.shard_map import ShardMap
+from exchange.model.store import histories
+from exchange.model.venue.venue_settings import POLICIES as POLICIES  # noqa: PLC0414 - released
 from exchange.rpc.access.permissions import INVESTOR, MEMBER_ROLES, TRADER, Permission, allows
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.sub_accounts import sub_accounts

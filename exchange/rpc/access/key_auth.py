@@ -8,7 +8,7 @@ from functools import lru_cache
 import msgspec
 
 from exchange.errors import ClientFault
-from exchange.feeds.records import Records, UnreadableRecord
+from exchange.feeds.refdata.records import Records, UnreadableRecord
 from exchange.rpc.access.auth import (
     PEER_KEY,
     AuthContext,

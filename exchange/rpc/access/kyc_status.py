@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.records import Records
-from exchange.model.instrument import Account
-from exchange.model.spelling import one_of
+from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import Records
+from exchange.model.market.instrument import Account
+from exchange.model.notation.spelling import one_of
 from exchange.rpc.access.identities import POLICIES
 from exchange.rpc.translate.named import named_account, named_member
 

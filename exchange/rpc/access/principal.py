@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.rpc.translate.named import named_member
 
 EVERY_MEMBER = 0

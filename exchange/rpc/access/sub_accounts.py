@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from exchange.feeds.records import Records
-from exchange.model.shards import SUB_ACCOUNTS
+from exchange.feeds.refdata.records import Records
+from exchange.model.store.shards import SUB_ACCOUNTS
 
 INHERITED = "auth.inherited_stops"
 """True under the key of a stop, restriction or runaway limit that came from the main account."""

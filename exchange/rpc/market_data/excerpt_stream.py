@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 
 from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse
 from exchange.api.v1.order_service_pb2 import SubscribeExecutionsResponse
-from exchange.feeds.directory import Directory
-from exchange.feeds.executions import ExecutionSubscription
-from exchange.feeds.trades import TradeSubscription
-from exchange.model.excerpt import Excerpt, together
+from exchange.feeds.market.trades import TradeSubscription
+from exchange.feeds.members.executions import ExecutionSubscription
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.excerpt import Excerpt, together
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle
 from exchange.rpc.ports import Core

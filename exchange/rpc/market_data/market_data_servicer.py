@@ -12,11 +12,11 @@ from functools import partial
 
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.engine.port import LevelView
-from exchange.feeds.order_books import BookUpdate
-from exchange.feeds.trades import TRADE_ID_MAX
+from exchange.feeds.market.order_books import BookUpdate
+from exchange.feeds.market.trades import TRADE_ID_MAX
 from exchange.model.enums import Side
-from exchange.model.instrument import Instrument
-from exchange.model.shard_moves import STEPS
+from exchange.model.market.instrument import Instrument
+from exchange.model.store.shard_moves import STEPS
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.excerpt_stream import ExcerptStream
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle

@@ -9,21 +9,21 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
-from exchange.feeds.status_feed import Notice, PublicEvent, StatusUpdate
-from exchange.feeds.subscription import EVERY
-from exchange.feeds.trading_states import TradingState
-from exchange.model.auction_event import (
+from exchange.feeds.market.status_feed import Notice, PublicEvent, StatusUpdate
+from exchange.feeds.market.trading_states import TradingState
+from exchange.feeds.readers.subscription import EVERY
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.enums import BreakerScope
+from exchange.model.event import PhaseChanged
+from exchange.model.market.auction_event import (
     AuctionExtended,
     BreakerTripped,
     ClosingPrice,
     Uncrossed,
     VolatilityInterrupted,
 )
-from exchange.model.corporate_action import InstrumentSplit
-from exchange.model.enums import BreakerScope
-from exchange.model.event import PhaseChanged
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.units import NS_PER_S
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle

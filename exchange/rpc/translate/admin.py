@@ -16,9 +16,9 @@ from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.api.v1 import common_pb2
 from exchange.engine.port import InstrumentView, KillSwitchView
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import AssetClass, InstrumentStatus, KillScope, StpMode
-from exchange.model.instrument import Account, Instrument, Member, mask_of, masked
+from exchange.model.market.instrument import Account, Instrument, Member, mask_of, masked
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.instrument_terms import describe_terms, instrument_terms

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
-from exchange.model.batch import Outcome
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import Outcome
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AdminAccepted, AdminRejected, Canceled, Expired, PhaseChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.field_ranges import REQUIREMENTS
-from exchange.model.perpetual import MarginMoved
+from exchange.model.market.field_ranges import REQUIREMENTS
+from exchange.model.money.perpetual import MarginMoved
 from exchange.model.reject import RejectReason
 from exchange.rpc.translate.reports import reject_text
 

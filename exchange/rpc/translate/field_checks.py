@@ -11,7 +11,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import is_number_of
-from exchange.model.record_store import VALUE_BYTES_MAX
+from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.units import (
     CL_ORD_ID_MAX,
     NAME_MAX,

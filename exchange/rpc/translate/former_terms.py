@@ -9,9 +9,9 @@ from exchange.api.v1.common_pb2 import FormerTerms, Order
 from exchange.api.v1.ledger_service_pb2 import LedgerAmount
 from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse, Trade
 from exchange.api.v1.order_service_pb2 import ExecutionReport, SubscribeExecutionsResponse
-from exchange.feeds.directory import Directory
-from exchange.model.excerpt import Excerpt
-from exchange.model.instrument import Instrument
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.excerpt import Excerpt
+from exchange.model.market.instrument import Instrument
 
 Row = TypeVar("Row", Trade, ExecutionReport, LedgerAmount, Order)
 Encode = Callable[[Excerpt, Directory], bytes]

@@ -8,9 +8,9 @@ import msgspec
 
 from exchange.api.v1 import common_pb2
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import Allocation, DayCount, ExerciseStyle, OptionType, ShortSaleRule
-from exchange.model.instrument import (
+from exchange.model.market.instrument import (
     NO_BOND,
     NO_OPTION,
     TICK_BANDS_MAX,
@@ -19,7 +19,7 @@ from exchange.model.instrument import (
     OptionTerms,
     TickBand,
 )
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS, NS_PER_S
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.api_enum import api_enum

@@ -7,14 +7,14 @@ from exchange.api.v1 import matching_service_pb2 as matching_pb
 from exchange.api.v1 import runaway_service_pb2 as runaway_pb
 from exchange.engine.risk_views import InstrumentRiskView
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
-from exchange.model.decimals import decimal_text, field_units
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import KillScope
-from exchange.model.instrument import Instrument
-from exchange.model.margin import SCENARIO_FIFTHS, MarginTerms, ScenarioPrice, SuppliedMark
-from exchange.model.matching_rules import MatchingRules
-from exchange.model.price_scale import PriceScale
-from exchange.model.runaway import RunawayLimits
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.matching_rules import MatchingRules
+from exchange.model.market.runaway import RunawayLimits
+from exchange.model.money.margin import SCENARIO_FIFTHS, MarginTerms, ScenarioPrice, SuppliedMark
+from exchange.model.notation.decimals import decimal_text, field_units
+from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_account, named_instrument, named_member

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.errors import invalid
-from exchange.model.decimals import decimal_text, field_units
+from exchange.model.notation.decimals import decimal_text, field_units
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 
 

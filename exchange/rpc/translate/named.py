@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
-from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.price_scale import PRICE_SCALES_KEY
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 
 SHOWN = 50
 """Characters of a wrong name that the answer repeats."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.errors import ClientFault
 from exchange.model.command import CommandKind
-from exchange.model.rules_version import rules_needed
+from exchange.model.versions.rules_version import rules_needed
 
 
 def refuse_newer_kind(kind: int, version: int) -> None:

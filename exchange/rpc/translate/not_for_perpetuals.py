@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Container
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import Command
-from exchange.model.corporate_action import SplitInstrument
-from exchange.model.margin import SetMarginTerms, SetMarks
-from exchange.model.risk_command import AdjustPosition
-from exchange.model.transfer import Transfer
+from exchange.model.market.corporate_action import SplitInstrument
+from exchange.model.money.margin import SetMarginTerms, SetMarks
+from exchange.model.money.risk_command import AdjustPosition
+from exchange.model.money.transfer import Transfer
 
 _BY_TRADING = "its positions change only by trading"
 

@@ -19,11 +19,11 @@ from google.protobuf.message import DecodeError
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.market_data_service_pb2 import SubscribeTradesResponse
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
-from exchange.feeds.trades import ticks
-from exchange.model.batch import Outcome
-from exchange.model.codec import EventRecord, encode_command
-from exchange.model.excerpt import EXCERPT_EVENTS, Excerpt
+from exchange.feeds.market.trades import ticks
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import Outcome
+from exchange.model.batches.excerpt import EXCERPT_EVENTS, Excerpt
+from exchange.model.wire.codec import EventRecord, encode_command
 from exchange.rpc.translate.command_count import check_command_count
 from exchange.rpc.translate.field_checks import check_count, malformed
 from exchange.rpc.translate.orders import order_command

@@ -12,7 +12,7 @@ from typing import Any
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import (
     CancelOrder,
     MassCancel,
@@ -21,7 +21,6 @@ from exchange.model.command import (
     ReplaceOrder,
     ReplaceOrderWithTerms,
 )
-from exchange.model.dark import is_dark
 from exchange.model.enums import (
     BookKind,
     OrderFlag,
@@ -32,8 +31,9 @@ from exchange.model.enums import (
     TimeInForce,
     TrailUnit,
 )
-from exchange.model.identity import is_session_scope
-from exchange.model.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.identity import is_session_scope
+from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound
 from exchange.rpc.translate.unknown_id import UnknownId, unknown_id

@@ -10,11 +10,10 @@ from msgspec.structs import replace
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.engine.perpetual_views import PerpetualPositionView, PerpetualView, WalletView
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
-from exchange.model.decimals import decimal_text, field_units
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import KillScope
-from exchange.model.instrument import Instrument
-from exchange.model.perpetual import (
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import (
     LEVERAGE_MAX,
     RATE_DECIMALS,
     RATE_MAX,
@@ -23,7 +22,8 @@ from exchange.model.perpetual import (
     MarginTier,
     PerpetualTerms,
 )
-from exchange.model.price_scale import PriceScale, shown_price
+from exchange.model.notation.decimals import decimal_text, field_units
+from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.money import cash_bound, cash_text

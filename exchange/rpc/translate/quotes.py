@@ -6,9 +6,9 @@ import hashlib
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import OrderFlag, OrdType, Side
-from exchange.model.quote_protection import QuoteProtection, SetQuoteProtection
+from exchange.model.orders.quote_protection import QuoteProtection, SetQuoteProtection
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.named import named_account

@@ -8,11 +8,11 @@ from typing import Any
 import msgspec
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
-from exchange.model.decimals import decimal_text
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
-from exchange.model.risk import FIXED_FEE_DECIMALS
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import FIXED_FEE_DECIMALS
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
 from exchange.rpc.translate.admin_outcome import API_FIELDS
 from exchange.rpc.translate.money import cash_text

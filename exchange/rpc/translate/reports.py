@@ -9,10 +9,8 @@ from __future__ import annotations
 
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.feeds.directory import Directory
-from exchange.feeds.index_keys import EXEC_TYPES
-from exchange.model.codec import EventRecord
-from exchange.model.dark import is_dark
+from exchange.feeds.index.index_keys import EXEC_TYPES
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import ExecType, Side
 from exchange.model.event import (
     Accepted,
@@ -31,10 +29,12 @@ from exchange.model.event import (
     Trade,
     Triggered,
 )
+from exchange.model.market.dark import is_dark
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import TEXT, RejectReason
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.terms import OrderTerms
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import EventRecord
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.money import cash_text
 

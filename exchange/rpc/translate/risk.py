@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.engine.risk_views import BalanceView, HoldingView, PortfolioView, RiskView, TradeView
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
-from exchange.model import risk
-from exchange.model.decimals import decimal_text, field_units
-from exchange.model.risk import AccountFlag, AccountType
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.money import risk
+from exchange.model.money.risk import AccountFlag, AccountType
+from exchange.model.notation.decimals import decimal_text, field_units
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.admin import member_filters, member_id_of_name

@@ -25,7 +25,7 @@ from exchange.errors import (
     Overloaded,
     WrongShard,
 )
-from exchange.feeds.subscription import HistoryDiverged, HistoryGone, SlowReader
+from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone, SlowReader
 from exchange.model.reject import RejectReason
 from exchange.model.units import NS_PER_MS
 

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import market_data_service_pb2 as pb
-from exchange.feeds.trades import TradeTick
-from exchange.model.dark import is_dark
+from exchange.feeds.market.trades import TradeTick
 from exchange.model.event import Trade
+from exchange.model.market.dark import is_dark
 from exchange.model.units import NS_PER_S
 from exchange.rpc.translate.api_enum import api_enum
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import Command, Halt, OpenSession, Resume
 from exchange.model.enums import Phase
-from exchange.model.matching_rules import SetIpo, SetMatchingRules
+from exchange.model.market.matching_rules import SetIpo, SetMatchingRules
 from exchange.model.reject import RejectReason
 
 

@@ -8,8 +8,8 @@ from typing import Any, TypeVar
 import msgspec
 import sqlalchemy as sa
 
-from exchange.model.stored_format import decode_stored
-from exchange.services.runtime.store import Store
+from exchange.model.versions.stored_format import decode_stored
+from exchange.services.runtime.state.store import Store
 
 T = TypeVar("T")
 

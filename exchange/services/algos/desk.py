@@ -18,12 +18,12 @@ from weakref import WeakValueDictionary
 import msgspec
 
 from exchange.client import NotFoundError, SeqNotAvailableError, new_id
-from exchange.feeds.records import decode_record
+from exchange.feeds.refdata.records import decode_record
 from exchange.model import event as e
-from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import KillScope
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.config import Config
@@ -35,7 +35,7 @@ from exchange.services.algos.venues.holds import Account
 from exchange.services.algos.venues.markets import Markets
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
-from exchange.services.runtime.venue_directory import local_id
+from exchange.services.runtime.link.venue_directory import local_id
 
 PARENTS = "algos.parents"
 FINISHED_KEPT = 2000

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from exchange.feeds.records import decode_record
+from exchange.feeds.refdata.records import decode_record
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.desk import PARENTS, Ticket
 from exchange.services.runtime import Context
-from exchange.services.runtime.venue_directory import local_id
+from exchange.services.runtime.link.venue_directory import local_id
 
 
 async def set_lost_documents_aside(ctx: Context[Any], archive: Archive) -> None:

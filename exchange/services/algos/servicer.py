@@ -13,11 +13,11 @@ from typing import Any
 from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
-from exchange.model.retirement import DEFAULT_WINDOW
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import shown_price
+from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.principal import member_id_of, readable_member_id
 from exchange.rpc.call import Call

@@ -5,13 +5,13 @@ from __future__ import annotations
 from decimal import Decimal
 
 from exchange.errors import invalid
-from exchange.model.decimals import (
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import (
     decimal_text,
     field_units,
     parse_decimal,
 )
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
 
 CASH = PriceScale(CASH_DECIMALS)

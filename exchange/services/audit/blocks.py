@@ -14,15 +14,15 @@ import msgspec
 import zstandard
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch, kinds_in
-from exchange.model.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_at
-from exchange.model.decimals import decimal_text
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch, kinds_in
+from exchange.model.batches.event_columns import columns, fields, rows
 from exchange.model.event import EventKind, Trade
-from exchange.model.event_columns import columns, fields, rows
-from exchange.model.price_scale import PriceScale
-from exchange.model.records import EVENT_KIND, EVENTS
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.wire.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_at
+from exchange.model.wire.records import EVENT_KIND, EVENTS
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.audit.merkle import leaf_hash

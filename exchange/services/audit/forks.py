@@ -9,7 +9,7 @@ from operator import attrgetter
 import msgspec
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.model.histories import Fork
+from exchange.model.store.histories import Fork
 from exchange.services.audit.blocks import SALT_BYTES, Block
 from exchange.services.audit.heads import NotAuthentic
 

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA65PrivateKey
 from msgspec.structs import replace
 
-from exchange.model.stored_format import decode_stored
+from exchange.model.versions.stored_format import decode_stored
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.heads import Head, PublicKey, Signatures
 from exchange.services.audit.merkle import Frontier

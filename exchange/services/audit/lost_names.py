@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from exchange.feeds.directory import DIRECTORY_KINDS, Directory
-from exchange.model.batch import EventBatch
-from exchange.model.instrument import Account, Instrument, Member
+from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.market.instrument import Account, Instrument, Member
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.forks import ForkRecord
 from exchange.services.audit.trail import TrailReader

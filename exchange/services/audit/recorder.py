@@ -16,8 +16,8 @@ import sqlalchemy as sa
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.client import SeqNotAvailableError
 from exchange.errors import OperatorFault
-from exchange.model.batch import EventBatch
-from exchange.model.stored_format import decode_stored
+from exchange.model.batches.batch import EventBatch
+from exchange.model.versions.stored_format import decode_stored
 from exchange.services.audit import merkle, proofs
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.forks import fork_event
@@ -25,10 +25,10 @@ from exchange.services.audit.heads import Head, NotAuthentic
 from exchange.services.audit.schema import SEGMENTS
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.rewinding import Rewind
 from exchange.services.runtime.shard import Diverged
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.store_rewind import Rewound
+from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_rewind import Rewound
 from storage.durable import new_file
 
 BLOCK_RECORDS = 32_768

@@ -10,21 +10,22 @@ import msgspec
 
 from exchange.api.v1.audit_service_pb2 import AuditRecord
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.files.safe_text import key_values
-from exchange.model import enums, perpetual
+from exchange.model import enums
 from exchange.model.command import CommandKind
-from exchange.model.corporate_action import OptionExercised, PositionLimitAdjusted
 from exchange.model.event import Event, EventKind, KillSwitchChanged
-from exchange.model.margin import MarkChanged
-from exchange.model.matching_rules import PriceBandChanged
-from exchange.model.price_scale import PriceScale
-from exchange.model.records import EVENT_KIND
+from exchange.model.market.corporate_action import OptionExercised, PositionLimitAdjusted
+from exchange.model.market.matching_rules import PriceBandChanged
+from exchange.model.market.runaway import RunawayAlert, RunawayLimitsChanged, RunawayMeasure
+from exchange.model.money import perpetual
+from exchange.model.money.margin import MarkChanged
+from exchange.model.money.risk import FIXED_FEE_DECIMALS
+from exchange.model.money.risk_event import VariationSettled
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.reject import RejectReason
-from exchange.model.risk import FIXED_FEE_DECIMALS
-from exchange.model.risk_event import VariationSettled
-from exchange.model.runaway import RunawayAlert, RunawayLimitsChanged, RunawayMeasure
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.wire.records import EVENT_KIND
 from exchange.services.runtime import lookups
 
 _ORIGIN = ("principal", "role", "credential", "address", "gateway", "action")

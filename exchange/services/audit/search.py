@@ -10,14 +10,14 @@ from itertools import accumulate
 
 from exchange.api.v1 import audit_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_columns import columns
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import EventKind, KillSwitchChanged
-from exchange.model.event_columns import columns
-from exchange.model.event_scan import kinds_of
-from exchange.model.records import EVENT_KIND
-from exchange.model.runaway import RunawayLimitsChanged
-from exchange.model.spelling import one_of
+from exchange.model.market.runaway import RunawayLimitsChanged
+from exchange.model.notation.spelling import one_of
+from exchange.model.wire.records import EVENT_KIND
 from exchange.services.audit.blocks import Block, mentions
 from exchange.services.audit.forks import lost_at
 from exchange.services.audit.lost_names import LostNames

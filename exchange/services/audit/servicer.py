@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import audit_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.stored_format import decode_stored
+from exchange.model.versions.stored_format import decode_stored
 from exchange.rpc.access.principal import member_required
 from exchange.rpc.call import Call
 from exchange.services.audit import merkle

@@ -8,7 +8,7 @@ from functools import lru_cache
 import msgspec
 import sqlalchemy as sa
 
-from exchange.model.stored_format import decode_stored
+from exchange.model.versions.stored_format import decode_stored
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import Block, mentions
 from exchange.services.audit.forks import Forks, forks_in

@@ -19,8 +19,8 @@ from exchange.client import (
     new_id,
 )
 from exchange.client.calls.service import SERVICE_NOT_RUNNING
-from exchange.model.rules_version import RULES_10
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing import timetable
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from fractions import Fraction
 
-from exchange.model.decimals import (
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import (
     decimal_text,
 )
-from exchange.model.instrument import Instrument
 from exchange.model.units import CASH_DECIMALS
 
 ONE: int = 10**CASH_DECIMALS

@@ -17,16 +17,16 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.client import SeqNotAvailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
-from exchange.model.batch import EventBatch
-from exchange.model.record_store import VALUE_BYTES_MAX
+from exchange.model.batches.batch import EventBatch
+from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
 from exchange.services.clearing.books import engine_balances
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold
 from exchange.services.runtime import Context, Position, Shard
-from exchange.services.runtime.merged_events import merged_events
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.folding.merged_events import merged_events
+from exchange.services.runtime.state.store import Store
 
 T = TypeVar("T")
 BACKLOG_BYTES = 128 << 20

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import msgspec
 
-from exchange.services.runtime.mail import Address, Smtp
+from exchange.services.runtime.outbound.mail import Address, Smtp
 
 
 class Recipient(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -6,12 +6,12 @@ import re
 from fractions import Fraction
 
 from exchange.errors import ClientFault, invalid
-from exchange.model.corporate_action import RATIO_MAX, RATIO_TERM_MAX
-from exchange.model.decimals import (
+from exchange.model.market.corporate_action import RATIO_MAX, RATIO_TERM_MAX
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import (
     field_units,
 )
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 from exchange.schedule.moments import field_date
 

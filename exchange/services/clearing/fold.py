@@ -14,21 +14,21 @@ from msgspec.structs import replace
 from exchange.client.away_fill import AwayFill, Booking, booking
 from exchange.client.lot_basis import LotBasis
 from exchange.model import event as ev
-from exchange.model import risk_event as risk
-from exchange.model.auction_event import ClosingPrice
-from exchange.model.batch import EventBatch, kinds_in
-from exchange.model.corporate_action import InstrumentSplit, OptionExercised
+from exchange.model.batches.batch import EventBatch, kinds_in
+from exchange.model.batches.event_columns import columns, rows
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass, InstrumentStatus
-from exchange.model.event_columns import columns, rows
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
-from exchange.model.perpetual import MarginMoved, PerpetualChanged
-from exchange.model.record_store import RecordChanged
-from exchange.model.rules_version import RulesActivated
-from exchange.model.runaway import RunawayAlert
-from exchange.model.shard_transfer import SHARD_OPERATOR
-from exchange.model.transfer import WithdrawalHoldChanged
+from exchange.model.market.auction_event import ClosingPrice
+from exchange.model.market.corporate_action import InstrumentSplit, OptionExercised
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.runaway import RunawayAlert
+from exchange.model.money import risk_event as risk
+from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
+from exchange.model.money.perpetual import MarginMoved, PerpetualChanged
+from exchange.model.money.transfer import WithdrawalHoldChanged
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shard_transfer import SHARD_OPERATOR
+from exchange.model.versions.rules_version import RulesActivated
 from exchange.services.clearing import requests, timetable
 from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.lots import note_fraction

@@ -20,8 +20,8 @@ from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.tables import NOTICES
 from exchange.services.clearing.config import Config
 from exchange.services.runtime import Context
-from exchange.services.runtime.mail import Mail, send_mail
-from exchange.services.runtime.webhooks import Signer, Webhooks, check_url
+from exchange.services.runtime.outbound.mail import Mail, send_mail
+from exchange.services.runtime.outbound.webhooks import Signer, Webhooks, check_url
 
 BATCH = 500
 BACKOFF_S_MAX = 300

@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, OperatorFault, invalid
 from exchange.files.tables import Table, read_table, refuse
-from exchange.model.currencies import MINOR_DECIMALS
-from exchange.model.decimals import trimmed_text
-from exchange.model.spelling import folded, one_of
+from exchange.model.notation.currencies import MINOR_DECIMALS
+from exchange.model.notation.decimals import trimmed_text
+from exchange.model.notation.spelling import folded, one_of
 from exchange.schedule import dates
 from exchange.schedule.faults import TimeFault
 from exchange.services.clearing import fields

@@ -11,11 +11,11 @@ from zoneinfo import ZoneInfo
 import msgspec
 
 from exchange.errors import invalid
-from exchange.model.currencies import MINOR_DECIMALS
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import CURRENCY_PATTERN, Instrument
-from exchange.model.risk import FEE_TIER_MAX
-from exchange.model.spelling import one_of, suggestion
+from exchange.model.market.instrument import CURRENCY_PATTERN, Instrument
+from exchange.model.money.risk import FEE_TIER_MAX
+from exchange.model.notation.currencies import MINOR_DECIMALS
+from exchange.model.notation.spelling import one_of, suggestion
 from exchange.services.clearing.fields import number, percent
 
 Bp = Annotated[int, msgspec.Meta(ge=0, le=10_000)]

@@ -10,8 +10,8 @@ from typing import Any
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, TransferLeg
 from exchange.client import kill_target
-from exchange.feeds import indices
-from exchange.feeds.adjustments import adjustment_record
+from exchange.feeds.market import indices
+from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market

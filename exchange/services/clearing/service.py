@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from exchange.errors import OperatorFault
-from exchange.model.findings import Finding
+from exchange.model.venue.findings import Finding
 from exchange.services.clearing.config import Config
 from exchange.services.runtime import Context, Service
 

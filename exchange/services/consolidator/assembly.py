@@ -19,7 +19,7 @@ from exchange.services.consolidator.servicer import ConsolidatedServicer
 from exchange.services.consolidator.sources import CLOSED, Tape
 from exchange.services.consolidator.supply import Supplier
 from exchange.services.runtime import Context
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 _HANDLERS = {
     "grpc": grpc_feed.follow,

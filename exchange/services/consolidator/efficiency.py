@@ -8,7 +8,7 @@ from decimal import Decimal
 from statistics import fmean, median
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
-from exchange.model.risk import BASIS_POINTS
+from exchange.model.money.risk import BASIS_POINTS
 from exchange.services.consolidator.sources import Source
 
 SAMPLES = 300

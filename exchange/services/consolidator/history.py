@@ -9,8 +9,8 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
-from exchange.services.runtime.lease import Lease
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.link.lease import Lease
+from exchange.services.runtime.state.store import Store
 
 PRUNED_AT_ONCE = 50_000
 _TEXTS = {

@@ -7,7 +7,7 @@ from decimal import Decimal
 
 import msgspec
 
-from exchange.model.risk import BASIS_POINTS
+from exchange.model.money.risk import BASIS_POINTS
 from exchange.services.consolidator.config import IndexConfig, our_symbol
 from exchange.services.consolidator.sources import LIVE, Source
 

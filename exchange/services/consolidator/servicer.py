@@ -10,7 +10,7 @@ from typing import Any
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.decimals import INT64_MAX
+from exchange.model.notation.decimals import INT64_MAX
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.translate import page_token

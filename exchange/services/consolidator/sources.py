@@ -10,7 +10,7 @@ from decimal import Decimal
 from itertools import takewhile
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
-from exchange.model.decimals import parse_decimal, trimmed_text
+from exchange.model.notation.decimals import parse_decimal, trimmed_text
 from exchange.services.consolidator.config import FeedConfig
 
 DEPTH = 50

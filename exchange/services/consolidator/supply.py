@@ -12,13 +12,13 @@ import msgspec
 
 from exchange.api.v1.margin_service_pb2 import Mark, SetMarksRequest
 from exchange.client import ClientError, SeqNotAvailableError
-from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
-from exchange.model.stored_format import decode_stored
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S, PRICE_MAX
+from exchange.model.versions.stored_format import decode_stored
 from exchange.services.consolidator.config import Config
 from exchange.services.consolidator.history import History
 from exchange.services.consolidator.index import Index, Split, is_within

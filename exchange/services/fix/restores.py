@@ -11,10 +11,10 @@ from contextlib import suppress
 from typing import Any
 
 from exchange.client import ClientError
-from exchange.model.stored_format import Unreadable
+from exchange.model.versions.stored_format import Unreadable
 from exchange.services.fix.store import SessionStore
 from exchange.services.runtime import Context, Position, Shard
-from exchange.services.runtime.checkpoint import read_checkpoint, write_checkpoint
+from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 
 TOPIC = "restored"
 LOOK_S = 0.5

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 
-from exchange.model.editions import DEFAULTS, keys_of_table
-from exchange.model.findings import Finding, some_of
+from exchange.model.venue.editions import DEFAULTS, keys_of_table
+from exchange.model.venue.findings import Finding, some_of
 from exchange.services.fix.config import RESTORED_FILE, Config
 from exchange.services.runtime import Context, Service
 from storage.durable import fsync_directory

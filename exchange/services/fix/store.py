@@ -22,7 +22,7 @@ import sqlalchemy as sa
 from alembic.operations import Operations
 from msgspec import msgpack
 
-from exchange.services.runtime.store_errors import StoreUnavailable
+from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 ROWS_PER_READ = 16
 ROWS_PER_PRUNE = 200

@@ -20,9 +20,9 @@ from msgspec.structs import replace
 from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.event_scan import kinds_of
-from exchange.model.payments import ASSETS, DEPOSIT, FUNDING_OPERATOR, REFUND, WITHDRAWAL
-from exchange.model.risk_event import CashAdjusted
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.money.payments import ASSETS, DEPOSIT, FUNDING_OPERATOR, REFUND, WITHDRAWAL
+from exchange.model.money.risk_event import CashAdjusted
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.config import Config
 from exchange.services.funding.payment import (
@@ -41,13 +41,13 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.schema import BOOKINGS, MIGRATIONS, PAYMENTS, TABLES
 from exchange.services.funding.terms import Terms
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.cluster_link import PRIMARY
-from exchange.services.runtime.consumer import STEP_EVENTS
+from exchange.services.runtime.link.cluster_link import PRIMARY
+from exchange.services.runtime.link.consumer import STEP_EVENTS
 from exchange.services.runtime.lookups import account_names
 from exchange.services.runtime.personal_data import protect
-from exchange.services.runtime.rewinding import Rewind
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.store_rewind import Rewound
+from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_rewind import Rewound
 
 T = TypeVar("T")
 MARKS = "funding.mark"

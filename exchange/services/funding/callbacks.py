@@ -8,7 +8,7 @@ import msgspec
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.accounts import named_owner
 from exchange.services.funding.books import RECOVERED, Books

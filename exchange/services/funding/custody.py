@@ -14,7 +14,7 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.config import SANDBOX, Config
 from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context
-from exchange.services.runtime.webhooks import TIMEOUT_S, Signer, check_url
+from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, check_url
 
 T = TypeVar("T")
 ANSWER_BYTES_MAX = 16_384

@@ -13,7 +13,7 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.api.v1.customer_service_pb2 import VerifySecondFactorRequest
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
-from exchange.model.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.model.units import DAY_NS
 from exchange.rpc.access.identities import SESSIONS
 from exchange.rpc.access.permissions import denied

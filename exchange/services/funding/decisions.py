@@ -6,8 +6,8 @@ from functools import partial
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.payments import DEPOSIT
-from exchange.model.spelling import one_of
+from exchange.model.money.payments import DEPOSIT
+from exchange.model.notation.spelling import one_of
 from exchange.rpc.access.permissions import denied
 from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
 from exchange.services.funding.config import MANUAL

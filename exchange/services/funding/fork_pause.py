@@ -13,8 +13,8 @@ from contextlib import suppress
 import msgspec
 from msgspec.structs import replace
 
-from exchange.feeds.records import UnreadableRecord
-from exchange.model.payments import ASSETS
+from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.model.money.payments import ASSETS
 from exchange.services.funding.books import MARKS, RETRY_S, Books
 from exchange.services.funding.terms import terms_of
 

@@ -6,7 +6,7 @@ import asyncio
 
 from exchange.api.v1.customer_service_pb2 import SendNoticeRequest
 from exchange.client import ClientError
-from exchange.model.payments import WITHDRAWAL
+from exchange.model.money.payments import WITHDRAWAL
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.books import Books
 from exchange.services.funding.payment import OPEN, Payment, from_row

@@ -19,7 +19,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.model.payments import DEPOSIT
+from exchange.model.money.payments import DEPOSIT
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.runtime.lookups import timestamp

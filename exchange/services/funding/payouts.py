@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.payments import ASSETS, WITHDRAWAL
+from exchange.model.money.payments import ASSETS, WITHDRAWAL
 from exchange.services.funding.accounts import (
     refused,
     require_no_kill_switch,

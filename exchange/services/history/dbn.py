@@ -13,11 +13,11 @@ import databento_dbn
 import duckdb
 
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import DAY, HOUR, MINUTE, SECOND
-from exchange.feeds.order_books import OrderBooks
+from exchange.feeds.market.candles import DAY, HOUR, MINUTE, SECOND
+from exchange.feeds.market.order_books import OrderBooks
 from exchange.model.enums import AssetClass, OptionType
-from exchange.model.former_terms import reads_differently
-from exchange.model.instrument import Instrument
+from exchange.model.market.former_terms import reads_differently
+from exchange.model.market.instrument import Instrument
 from exchange.services.runtime.history.archive import Archive
 from exchange.services.runtime.history.files import time_of
 

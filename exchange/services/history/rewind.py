@@ -6,8 +6,8 @@ The events go last and newest first, since their end is what says that a rewind 
 from __future__ import annotations
 
 from exchange.client.feeds.events import Position
+from exchange.model.batches.event_columns import rows
 from exchange.model.event import Trade
-from exchange.model.event_columns import rows
 from exchange.services.history.writer import GAPS
 from exchange.services.runtime.history import tables
 from exchange.services.runtime.history.archive import Archive

@@ -12,11 +12,11 @@ import msgspec
 
 from exchange.api.v1 import history_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.feeds.public_market import MarketImage
+from exchange.feeds.market.public_market import MarketImage
 from exchange.rpc.call import Call
 from exchange.services.runtime import Context, Permission, Position, Service, require
+from exchange.services.runtime.folding.starting import is_pruned
 from exchange.services.runtime.history.files import NAME, PUBLIC_TABLES, TABLES, Store, open_store
-from exchange.services.runtime.starting import is_pruned
 
 if TYPE_CHECKING:
     from exchange.services.history.writer import HistoryWriter

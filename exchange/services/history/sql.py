@@ -13,8 +13,8 @@ from typing import NamedTuple
 import duckdb
 
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import MINUTE
-from exchange.feeds.directory import Directory
+from exchange.feeds.market.candles import MINUTE
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime.history import tables
 from exchange.services.runtime.history.archive import Progress, check_period

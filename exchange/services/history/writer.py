@@ -13,12 +13,12 @@ from itertools import accumulate, pairwise
 import msgspec
 import pyarrow as pa
 
-from exchange.feeds.adjustments import ADJUSTING, Adjustment, adjustments_in
-from exchange.feeds.candles import DAY, MINUTE
-from exchange.feeds.public_market import MarketImage, PublicMarket
-from exchange.model.batch import EventBatch, having, raws_of
-from exchange.model.codec import BATCH_HEAD_SIZE
+from exchange.feeds.market.adjustments import ADJUSTING, Adjustment, adjustments_in
+from exchange.feeds.market.candles import DAY, MINUTE
+from exchange.feeds.market.public_market import MarketImage, PublicMarket
+from exchange.model.batches.batch import EventBatch, having, raws_of
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.model.wire.codec import BATCH_HEAD_SIZE
 from exchange.services.runtime.history import tables
 from exchange.services.runtime.history.archive import Archive, read_table
 from exchange.services.runtime.history.files import Store, file_name, seq_of, time_of

@@ -14,11 +14,11 @@ from msgspec.structs import replace
 
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
-from exchange.feeds.directory import Directory
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.model.batch import EventBatch
-from exchange.model.event_scan import kinds_of
-from exchange.model.record_store import RecordChanged
+from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.identities import KEYS, SESSIONS, USERS, Credential, User
 from exchange.rpc.access.kyc_status import BLOCKING, GATES, Gate, kyc_status
@@ -26,7 +26,7 @@ from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import CHANGES
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import account_names
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 KEPT_NS = 90 * 86_400 * NS_PER_S
 REVOKED, DISABLED = "revoked", "disabled"

@@ -10,7 +10,7 @@ import msgspec
 
 from exchange.config.address import is_loopback
 from exchange.config.node_config import Positive
-from exchange.services.runtime.mail import Smtp
+from exchange.services.runtime.outbound.mail import Smtp
 
 Percent = Annotated[int, msgspec.Meta(ge=50, le=100)]
 USUAL_THRESHOLDS = dict.fromkeys(("USD", "EUR", "GBP", "CHF", "USDT", "USDC"), Decimal(10_000))

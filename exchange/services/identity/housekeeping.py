@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.client import ClientError
-from exchange.feeds.records import UnreadableRecord
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import Standing
 from exchange.rpc.access.identities import APPROVALS, INVITATIONS, KEYS, SESSIONS, Identities
 from exchange.rpc.access.kyc_status import BLOCKING, GATES, SUSPENDED, kyc_status
@@ -30,7 +30,7 @@ from exchange.services.identity.schema import (
     REFRESH_TOKENS,
 )
 from exchange.services.runtime import Context
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 PERIOD_S = 300.0
 KEPT_S = 30 * 86_400

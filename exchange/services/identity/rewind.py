@@ -11,9 +11,9 @@ from exchange.services.identity.config import Config
 from exchange.services.identity.schema import ADDITIONS, CHANGES, MIGRATIONS, TABLES, TRANSFERS
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.personal_data import protect
-from exchange.services.runtime.rewinding import Rewind
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.store_rewind import Rewound, copy_aside
+from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
 
 DIVERGED = "diverged"
 """A mark: the log went back without a fork, and no operator has asked for a rebuild since."""

@@ -28,7 +28,7 @@ from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import REFRESH_TOKENS as TOKENS
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 USER_SESSIONS_MAX = 20
 OVERLAP_S = 30

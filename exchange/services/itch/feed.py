@@ -13,19 +13,19 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import IntFlag
 
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import DAY
-from exchange.feeds.order_queues import CHANGE, NEEDS_NATIVE
-from exchange.feeds.public_market import NOT_TRADING, MarketImage, PublicMarket
-from exchange.feeds.trading_states import TradingState
-from exchange.model.auction_event import BreakerTripped, Indicative
-from exchange.model.batch import EventBatch, runs_of
-from exchange.model.codec import EventRecord
+from exchange.feeds.market.candles import DAY
+from exchange.feeds.market.order_queues import CHANGE, NEEDS_NATIVE
+from exchange.feeds.market.public_market import NOT_TRADING, MarketImage, PublicMarket
+from exchange.feeds.market.trading_states import TradingState
+from exchange.model.batches.batch import EventBatch, runs_of
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import BreakerScope, InstrumentStatus, Phase
 from exchange.model.event import Event, InstrumentChanged, PhaseChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
+from exchange.model.market.auction_event import BreakerTripped, Indicative
+from exchange.model.market.instrument import Instrument
 from exchange.model.native import _scan
+from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
+from exchange.model.wire.codec import EventRecord
 from exchange.services.itch.config import Content
 from exchange.services.itch.mold import split_messages
 

@@ -8,17 +8,22 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from exchange.feeds.candles import DAY, SECOND
-from exchange.feeds.public_market import MarketImage
-from exchange.model.auction_event import AuctionExtended, BreakerTripped, Indicative, Uncrossed
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, event_spans
+from exchange.feeds.market.candles import DAY, SECOND
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import BreakerScope, Phase
 from exchange.model.event import Event, InstrumentChanged, PhaseChanged, TradingDayChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.matching_rules import IpoChanged
-from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT
+from exchange.model.market.auction_event import (
+    AuctionExtended,
+    BreakerTripped,
+    Indicative,
+    Uncrossed,
+)
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.matching_rules import IpoChanged
+from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT
+from exchange.model.wire.codec import encode_batch, event_spans
 from exchange.services.itch.config import Content
 from exchange.services.itch.feed import Encoding, ItchFeed, price_field, stock_of
 

@@ -12,8 +12,8 @@ import msgspec
 from prometheus_client import Counter, Gauge
 
 from exchange.errors import ClientFault, OperatorFault
-from exchange.feeds import soupbintcp as soup
-from exchange.feeds.public_market import MarketImage, PublicMarket
+from exchange.feeds.market.public_market import MarketImage, PublicMarket
+from exchange.feeds.readers import soupbintcp as soup
 from exchange.services.itch.config import OLD_SESSION, Config, Content
 from exchange.services.itch.fec import GROUP, Fec
 from exchange.services.itch.feed import ItchFeed
@@ -22,9 +22,9 @@ from exchange.services.itch.message_log import SCHEMA, MessageLog
 from exchange.services.itch.recovery import Retransmitter, SoupServer, Sources
 from exchange.services.itch.suspending_feed import SuspendingFeed
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.local_cache import LocalCache, open_rewound_cache
-from exchange.services.runtime.rewinding import Rewind
-from exchange.services.runtime.starting import follow, is_pruned
+from exchange.services.runtime.folding.local_cache import LocalCache, open_rewound_cache
+from exchange.services.runtime.folding.starting import follow, is_pruned
+from exchange.services.runtime.state.rewinding import Rewind
 
 HEARTBEAT_S = 1.0
 PROBLEMS_SHOWN = 5

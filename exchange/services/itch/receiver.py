@@ -15,7 +15,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from exchange.errors import OperatorFault
-from exchange.feeds import soupbintcp as soup
+from exchange.feeds.readers import soupbintcp as soup
 from exchange.services.itch.fec import Fec
 from exchange.services.itch.mold import HEADER, Arbiter, Packet
 from exchange.services.itch.recovery import END_OF_SNAPSHOT

@@ -11,7 +11,7 @@ from ipaddress import ip_address, ip_network
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from exchange.feeds import soupbintcp as soup
+from exchange.feeds.readers import soupbintcp as soup
 from exchange.services.itch.mold import split_messages
 
 if TYPE_CHECKING:

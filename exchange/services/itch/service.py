@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from exchange.errors import OperatorFault
-from exchange.feeds.order_queues import NEEDS_NATIVE
-from exchange.model.event_scan import NATIVE_SCAN
+from exchange.feeds.market.order_queues import NEEDS_NATIVE
+from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.services.itch.config import Config
 from exchange.services.runtime import Context, Service
 

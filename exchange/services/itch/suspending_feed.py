@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from exchange.feeds.order_queues import Action, BookChange, unpack_changes
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
-from exchange.model.codec import EventRecord
-from exchange.model.instrument import Instrument
-from exchange.model.nasdaq_limits import FIELD_MAX, PRICE_UNIT, limits_refusal
+from exchange.feeds.market.order_queues import Action, BookChange, unpack_changes
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
+from exchange.model.market.instrument import Instrument
 from exchange.model.native import _scan
+from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, limits_refusal
+from exchange.model.wire.codec import EventRecord
 from exchange.services.itch.config import Content
 from exchange.services.itch.feed import Encoding, ItchFeed, stock_of
 

@@ -7,20 +7,20 @@ from enum import IntEnum
 from heapq import merge
 from typing import Any
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.forced_orders import forced_orders
+from exchange.feeds.members.forced_orders import forced_orders
+from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.dark import is_dark
-from exchange.model.decimals import decimal_text
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_columns import rows
 from exchange.model.enums import CancelReason, OrdStatus, OrdType, Side
-from exchange.model.event_columns import rows
-from exchange.model.histories import Fork
-from exchange.model.margin import MarkChanged
-from exchange.model.perpetual import RATE_DECIMALS, FundingFixed, PaymentCause
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.dark import is_dark
+from exchange.model.money.margin import MarkChanged
+from exchange.model.money.perpetual import RATE_DECIMALS, FundingFixed, PaymentCause
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees, VariationSettled
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.reject import RejectReason
-from exchange.model.risk_event import TradeBusted, TradeCorrected, TradeFees, VariationSettled
+from exchange.model.store.histories import Fork
 from exchange.model.units import CASH_DECIMALS
 from exchange.services.runtime.lookups import account_names
 

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from exchange.errors import OperatorFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.files.text import read_secret
 from exchange.model.units import NS_PER_MS
 from exchange.redaction import conceal

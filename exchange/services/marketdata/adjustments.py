@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from exchange.feeds.adjustments import adjustment_record
+from exchange.feeds.market.adjustments import adjustment_record
 
 __all__ = ["adjustment_record"]

@@ -12,8 +12,8 @@ from collections.abc import AsyncGenerator, Callable, Hashable, Iterable, Iterat
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from exchange.feeds.cadence import Cadence
-from exchange.feeds.subscription import EVERY
+from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.subscription import EVERY
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 
 NOTHING_SEEN = -1

@@ -13,11 +13,11 @@ import msgspec
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.indices import NAMESPACE, Index
-from exchange.feeds.records import UnreadableRecord
+from exchange.feeds.market.indices import NAMESPACE, Index
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import BreakerScope
-from exchange.model.instrument import NAME_PATTERN
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import NAME_PATTERN
+from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.marketdata import messages

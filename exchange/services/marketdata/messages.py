@@ -8,19 +8,19 @@ from itertools import groupby, islice
 
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.feeds.candles import SECOND, Bar
-from exchange.feeds.indices import Index
-from exchange.feeds.order_queues import (
+from exchange.feeds.market.candles import SECOND, Bar
+from exchange.feeds.market.indices import Index
+from exchange.feeds.market.order_queues import (
     NEEDS_NATIVE,
     Action,
     BookChange,
     OrderQueues,
     unpack_changes,
 )
-from exchange.feeds.public_market import PublicMarket
-from exchange.model.decimals import trimmed_text
+from exchange.feeds.market.public_market import PublicMarket
 from exchange.model.enums import Side
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import trimmed_text
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.services.marketdata.products import Products
 

@@ -7,10 +7,10 @@ from typing import Any, cast
 
 from exchange.api.v1 import common_pb2, reference_data_service_pb2
 from exchange.api.v1 import market_data_service_pb2 as pb
-from exchange.feeds.directory import Directory
-from exchange.feeds.subscription import HistoryDiverged, HistoryGone
-from exchange.feeds.trades import TRADE_ID_MAX
-from exchange.model.histories import Fork, fork_of
+from exchange.feeds.market.trades import TRADE_ID_MAX
+from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.store.histories import Fork, fork_of
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.market_data.market_data_servicer import MarketDataServicer

@@ -8,7 +8,7 @@ from typing import Any
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from exchange.feeds.shard_map import ShardMap
+from exchange.feeds.refdata.shard_map import ShardMap
 from exchange.rpc.call import Call, Handler
 
 

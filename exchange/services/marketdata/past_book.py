@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.api.v1.market_data_service_pb2 import OrderBook, PriceLevel
-from exchange.feeds.public_market import PublicMarket
-from exchange.model.instrument import Instrument
+from exchange.feeds.market.public_market import PublicMarket
+from exchange.model.market.instrument import Instrument
 from exchange.rpc.market_data.trading_status import status_message
 from exchange.services.marketdata.messages import book_orders
 from exchange.services.runtime.history.archive import NotStored

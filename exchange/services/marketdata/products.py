@@ -12,27 +12,27 @@ from typing import Any
 import msgspec
 
 from exchange.engine.port import Engine, InstrumentView
-from exchange.feeds import indices
-from exchange.feeds.adjustments import Adjustment, adjustments_in
-from exchange.feeds.cadence import Cadence
-from exchange.feeds.indices import Index
-from exchange.feeds.order_queues import BookChange, unpack_changes
-from exchange.feeds.public_market import MarketImage, PublicMarket
-from exchange.feeds.read_scheduler import Turns
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.model.auction_event import IndexChanged
-from exchange.model.batch import EventBatch, having, raws_of, runs_of
-from exchange.model.corporate_action import InstrumentSplit, LastPriceAdjusted
-from exchange.model.dark import is_dark
-from exchange.model.decimals import INT64_MAX
+from exchange.feeds.market import indices
+from exchange.feeds.market.adjustments import Adjustment, adjustments_in
+from exchange.feeds.market.indices import Index
+from exchange.feeds.market.order_queues import BookChange, unpack_changes
+from exchange.feeds.market.public_market import MarketImage, PublicMarket
+from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.batches.batch import EventBatch, having, raws_of, runs_of
+from exchange.model.batches.event_columns import rows
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass, ExecType, Side
 from exchange.model.event import BboChanged, EventKind, InstrumentChanged, Trade, TradingDayChanged
-from exchange.model.event_columns import rows
-from exchange.model.event_scan import kinds_of
-from exchange.model.margin import MarkChanged
-from exchange.model.price_scale import PriceScale
-from exchange.model.record_store import RecordChanged, StoredRecord
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.auction_event import IndexChanged
+from exchange.model.market.corporate_action import InstrumentSplit, LastPriceAdjusted
+from exchange.model.market.dark import is_dark
+from exchange.model.money.margin import MarkChanged
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.decimals import INT64_MAX
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.services.marketdata.broadcast import Broadcast
 from exchange.services.marketdata.tape import Print, Tape
 from exchange.services.runtime.native import FOLD

@@ -10,9 +10,9 @@ from typing import Annotated
 import msgspec
 
 from exchange.api.v1.market_product_service_pb2 import MarketQuality
-from exchange.feeds.candles import HOUR, MINUTE, SECOND, merged, period_of
+from exchange.feeds.market.candles import HOUR, MINUTE, SECOND, merged, period_of
 from exchange.model.enums import Phase
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import CASH_SCALE, TIMESTAMP_MAX_NS
 from exchange.services.marketdata.products import Products
 

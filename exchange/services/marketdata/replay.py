@@ -9,8 +9,8 @@ from prometheus_client import CollectorRegistry
 
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import OpenAuthenticator
@@ -25,7 +25,7 @@ from exchange.services.marketdata.products import Products, ProductState
 from exchange.services.marketdata.quality import QualityConfig
 from exchange.services.marketdata.servicer import DESCRIPTOR, ProductServicer
 from exchange.services.marketdata.tape import SCHEMA, Tape
-from exchange.services.runtime.local_cache import LocalCache
+from exchange.services.runtime.folding.local_cache import LocalCache
 
 POLL_S = 0.05
 

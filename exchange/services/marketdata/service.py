@@ -11,7 +11,7 @@ from typing import Annotated
 import msgspec
 from prometheus_client import Gauge
 
-from exchange.feeds.candles import DAY
+from exchange.feeds.market.candles import DAY
 from exchange.services.marketdata.live import LiveServicer
 from exchange.services.marketdata.node_api import node_api
 from exchange.services.marketdata.own_symbols import own_symbols_only
@@ -20,8 +20,8 @@ from exchange.services.marketdata.quality import QualityConfig, measure
 from exchange.services.marketdata.servicer import DESCRIPTOR
 from exchange.services.marketdata.tape import SCHEMA, Tape
 from exchange.services.runtime import Context, Service
-from exchange.services.runtime.local_cache import open_rewound_cache
-from exchange.services.runtime.starting import follow, is_pruned
+from exchange.services.runtime.folding.local_cache import open_rewound_cache
+from exchange.services.runtime.folding.starting import follow, is_pruned
 
 LINGER_MS = 5
 QUALITY_S = 5.0

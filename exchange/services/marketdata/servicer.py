@@ -13,11 +13,11 @@ import msgspec
 
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.candles import DAY, MINUTE, Bar, period_of
-from exchange.feeds.order_queues import unpack_changes
-from exchange.model.decimals import field_units
+from exchange.feeds.market.candles import DAY, MINUTE, Bar, period_of
+from exchange.feeds.market.order_queues import unpack_changes
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import field_units
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.rpc.access.principal import readable_member_id
 from exchange.rpc.call import Call

@@ -11,11 +11,11 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from exchange.feeds.adjustments import Adjustment, adjusted
-from exchange.feeds.candles import HOUR, MINUTE, SECOND, Bar, Tick, bar_of, merged
+from exchange.feeds.market.adjustments import Adjustment, adjusted
+from exchange.feeds.market.candles import HOUR, MINUTE, SECOND, Bar, Tick, bar_of, merged
 from exchange.model.enums import ExecType
 from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.services.runtime.bulk import insert_rows
+from exchange.services.runtime.state.bulk import insert_rows
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS prints (

@@ -18,9 +18,9 @@ from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.shard_service_pb2_grpc import ShardServiceStub
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import RunawayLimits
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.model import histories
-from exchange.model.shards import (
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.store import histories
+from exchange.model.store.shards import (
     COMPARED,
     CONTROLS,
     COPIED,

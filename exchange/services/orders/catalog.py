@@ -11,10 +11,10 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Account, Instrument, Member
-from exchange.model.shards import shard_number
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.store.shards import shard_number
 from exchange.services.orders.schema import REFERENCE, insert
-from exchange.services.runtime.venue_directory import local_id, venue_id
+from exchange.services.runtime.link.venue_directory import local_id, venue_id
 
 INSTRUMENT, MEMBER, ACCOUNT = 1, 2, 3
 

@@ -12,15 +12,15 @@ import sqlalchemy as sa
 from msgspec.structs import replace
 
 from exchange.model import event as e
-from exchange.model.batch import EventBatch, raws_of, runs_of
-from exchange.model.codec import BatchHead, EventRecord
+from exchange.model.batches.batch import EventBatch, raws_of, runs_of
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import CancelReason
-from exchange.model.event_scan import kinds_of
-from exchange.model.record_store import RecordChanged
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees
 from exchange.model.reject import RejectReason
-from exchange.model.risk_event import TradeBusted, TradeCorrected, TradeFees
-from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import id_base
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.shards import id_base
+from exchange.model.wire.codec import BatchHead, EventRecord
 from exchange.services.orders import names, records, runs, trades, undo
 from exchange.services.orders.catalog import Catalog, name_row
 from exchange.services.orders.moves import link
@@ -28,8 +28,8 @@ from exchange.services.orders.names import Name
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.records import Record
 from exchange.services.orders.schema import ALIASES, NAMES, PAGES, REFERENCE, RUNS, insert
+from exchange.services.runtime.link.venue_directory import venue_id
 from exchange.services.runtime.native import FOLD
-from exchange.services.runtime.venue_directory import venue_id
 
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})

@@ -7,13 +7,13 @@ from contextlib import aclosing, suppress
 from functools import partial
 
 from exchange.client import SeqNotAvailableError
-from exchange.model.batch import raws_of
+from exchange.model.batches.batch import raws_of
 from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.fold import KINDS, write_page
 from exchange.services.orders.read_ahead import JOINED_BYTES, joined
 from exchange.services.orders.seed import seed
 from exchange.services.runtime import Position, Shard
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 LINGER_MS = 25
 COLLECT_S = 0.25

@@ -10,7 +10,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders import records, trades, undo
 from exchange.services.orders.catalog import ACCOUNT, INSTRUMENT, MEMBER, Catalog
 from exchange.services.orders.messages import Messages

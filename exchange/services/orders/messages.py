@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from exchange.api.v1 import order_history_service_pb2 as pb
-from exchange.feeds import index_keys
-from exchange.feeds.directory import Directory
-from exchange.feeds.trades import TradeTick
+from exchange.feeds.index import index_keys
+from exchange.feeds.market.trades import TradeTick
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import OrdStatus, OrdType
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.reports import Reporter, reject_text, terms_message
 from exchange.rpc.translate.trades import trade_message

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.model.risk_event import TradeBusted
-from exchange.model.shards import id_base, shard_number
+from exchange.model.money.risk_event import TradeBusted
+from exchange.model.store.shards import id_base, shard_number
 from exchange.schedule.moments import show_moment
 from exchange.services.orders import names, records, runs, trades
 from exchange.services.orders.messages import Messages
@@ -22,7 +22,7 @@ from exchange.services.orders.records import Row
 from exchange.services.orders.retention import EXECUTED, UNFILLED, horizon, in_shard
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import ALIASES, LINKS, PAGES
-from exchange.services.runtime.venue_directory import local_id
+from exchange.services.runtime.link.venue_directory import local_id
 
 Fill = tuple[trades.Row, int]
 """An event, and the id of one of its sides."""

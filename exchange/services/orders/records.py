@@ -14,18 +14,18 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.model.enums import OrdStatus
-from exchange.model.order_record import ORDER_STATE
-from exchange.model.order_state import OrderState
-from exchange.model.records import ORDER_TERMS
+from exchange.model.orders.order_record import ORDER_STATE
+from exchange.model.orders.order_state import OrderState
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
-from exchange.model.shards import id_base, shard_number
-from exchange.model.terms import OrderTerms
+from exchange.model.store.shards import id_base, shard_number
+from exchange.model.wire.records import ORDER_TERMS
 from exchange.services.orders import names, runs
 from exchange.services.orders.blocks import HEAD, Blocks, document
 from exchange.services.orders.names import Name
 from exchange.services.orders.runs import Index, Listed
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, LINKS, ORDERS, insert, select_in
-from exchange.services.runtime.venue_directory import venue_id
+from exchange.services.runtime.link.venue_directory import venue_id
 
 LIVE = frozenset(status.value for status in OrdStatus if status.is_live)
 

@@ -8,15 +8,15 @@ from functools import partial
 
 import sqlalchemy as sa
 
-from exchange.model.shard_transfer import ID_BITS
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shard_transfer import ID_BITS
+from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import DAY_NS
 from exchange.services.orders import records, trades
 from exchange.services.orders.blocks import documents
 from exchange.services.orders.config import Config
 from exchange.services.orders.moves import rows_of
 from exchange.services.orders.schema import HORIZONS, ORDERS, PAGES
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 UNFILLED, EXECUTED, UNDO = "unfilled", "executed", "undo"
 """Kinds of horizon. That of UNDO is no time, but the oldest event that the store can rewind to."""

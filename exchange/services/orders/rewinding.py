@@ -9,8 +9,8 @@ from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.retention import UNDO, horizon
 from exchange.services.orders.schema import LOST, TABLES
 from exchange.services.runtime import Position
-from exchange.services.runtime.rewinding import Rewind
-from exchange.services.runtime.store_rewind import Rewound, copy_aside
+from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
 
 
 def rewind_orders(db: sa.Connection, rewind: Rewind) -> Rewound:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import sqlalchemy as sa
 
-from exchange.services.runtime.bulk import insert_rows
+from exchange.services.runtime.state.bulk import insert_rows
 
 if TYPE_CHECKING:
     from alembic.operations import Operations

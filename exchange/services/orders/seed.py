@@ -6,8 +6,8 @@ import sqlalchemy as sa
 from msgspec.structs import replace
 
 from exchange.engine.port import Engine
-from exchange.model.shards import id_base
-from exchange.model.terms import NO_TERMS
+from exchange.model.orders.terms import NO_TERMS
+from exchange.model.store.shards import id_base
 from exchange.services.orders import names, records
 from exchange.services.orders.catalog import Catalog, name_row
 from exchange.services.orders.retention import EXECUTED, UNDO, UNFILLED, raise_horizon

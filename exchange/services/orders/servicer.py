@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.errors import NotServing, invalid
-from exchange.model.shards import shard_number
+from exchange.model.store.shards import shard_number
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.translate import page_token as tokens
@@ -26,7 +26,7 @@ from exchange.services.orders.messages import Messages
 from exchange.services.orders.paging import Key, Window
 from exchange.services.orders.queries import ID_MAX, RANGES_MAX, Scope
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 T = TypeVar("T")
 

@@ -12,16 +12,16 @@ from typing import NamedTuple, cast
 
 import sqlalchemy as sa
 
-from exchange.model.codec import encode_event, event_at
 from exchange.model.event import EventKind, Trade
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.shards import id_base, shard_number
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.store.shards import id_base, shard_number
+from exchange.model.wire.codec import encode_event, event_at
 from exchange.services.orders import runs
 from exchange.services.orders.blocks import HEAD, Blocks, document, documents
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import REVISIONS, TRADES, insert
-from exchange.services.runtime.venue_directory import venue_id
+from exchange.services.runtime.link.venue_directory import venue_id
 
 Revision = TradeBusted | TradeCorrected
 Execution = Trade | Revision

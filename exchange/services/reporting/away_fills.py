@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from exchange.client.away_fill import Booking, bookings
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting.job import Job
 from exchange.services.runtime.lookups import account_names

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from exchange.model.identifiers import is_lei
+from exchange.model.notation.identifiers import is_lei
 
 Person = Annotated[str, msgspec.Meta(pattern=r"^[A-Z]{2}:[!-~]{1,35}\Z")]
 

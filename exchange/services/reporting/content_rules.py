@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from exchange.model.currencies import MINOR_DECIMALS
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.services.reporting.iso20022 import Tree
 
 NO_VENUE = frozenset({"XXXX", "XOFF"})

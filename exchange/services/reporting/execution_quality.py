@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from exchange.feeds.public_market import PublicMarket
+from exchange.feeds.market.public_market import PublicMarket
 from exchange.model import event as e
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE, NS_PER_MS, NS_PER_S
 from exchange.services.reporting.job import Job, Listing
 from exchange.services.runtime.history.files import time_of

@@ -9,11 +9,11 @@ from typing import Any
 from xml.sax.saxutils import escape
 
 from exchange.files.safe_text import printable
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import OrderFlag
-from exchange.model.instrument import Instrument
-from exchange.model.order_state import OrderState
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.order_state import OrderState
 from exchange.services.reporting.job import Job
 
 Tree = dict[str, Any]

@@ -12,19 +12,19 @@ from typing import IO, TYPE_CHECKING, Any, NamedTuple
 from msgspec.structs import replace
 
 from exchange.errors import invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.files.safe_text import csv_line
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.decimals import decimal_text
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting.config import Config
 from exchange.services.runtime.history.files import overlapping, seq_of, time_of
-from exchange.services.runtime.parties import Parties
+from exchange.services.runtime.peers.parties import Parties
 
 if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import Archive

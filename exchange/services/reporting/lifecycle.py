@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from exchange.model import event as e
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import OrderFlag, PegType, TrailUnit
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale, shown_price
-from exchange.model.records import EVENT_KIND
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale, shown_price
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.wire.records import EVENT_KIND
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.records import WORDS, algo_id
 from exchange.services.reporting.iso20022 import capacity

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 from exchange.model import event as e
 from exchange.model.enums import CancelReason, OrderFlag, Side
-from exchange.model.instrument import Instrument
-from exchange.model.terms import OrderTerms
+from exchange.model.market.instrument import Instrument
+from exchange.model.orders.terms import OrderTerms
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.records import WORDS
 from exchange.services.reporting import iso20022 as iso

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from exchange.api.v1.party_service_pb2 import Party
-from exchange.model.order_state import OrderState
+from exchange.model.orders.order_state import OrderState
 from exchange.services.audit.records import algo_id
 from exchange.services.reporting import iso20022 as iso
 from exchange.services.reporting.job import Job
 from exchange.services.runtime.lookups import account_names, member_name, party_name
-from exchange.services.runtime.parties import CONCAT
+from exchange.services.runtime.peers.parties import CONCAT
 
 FOR_CLIENT = frozenset({"AOTC", "MTCH"})
 _CAPACITIES = {"agency": "AOTC", "principal": "DEAL", "riskless_principal": "MTCH"}

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from exchange.feeds.forced_orders import FORCED_SOURCES
+from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model import event as e
 from exchange.model.enums import CancelReason, Phase
 from exchange.model.units import NS_PER_S

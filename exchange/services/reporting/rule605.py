@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from exchange.feeds.public_market import PublicMarket
+from exchange.feeds.market.public_market import PublicMarket
 from exchange.model import event as e
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE
 from exchange.services.reporting.execution_quality import SIZES, opening_market
 from exchange.services.reporting.job import Job, Listing

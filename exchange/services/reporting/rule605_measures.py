@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import NamedTuple
 
-from exchange.model.decimals import decimal_text
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS, NS_PER_MS, NS_PER_S
 
 HORIZONS_NS = {

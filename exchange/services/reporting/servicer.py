@@ -15,8 +15,8 @@ from exchange.api.v1.clearing_service_pb2 import GetAccruedInterestRequest
 from exchange.client import ClientError, UnavailableError
 from exchange.client.calls.generic import GenericCalls
 from exchange.errors import ClientFault, invalid
-from exchange.model.decimals import field_units
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import field_units
+from exchange.model.notation.spelling import one_of
 from exchange.model.units import DAY_NS
 from exchange.rpc.call import Call
 from exchange.schedule.moments import show_moment
@@ -33,8 +33,8 @@ from exchange.services.reporting import (
 from exchange.services.reporting.config import Config
 from exchange.services.reporting.job import Job
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.history_reading import with_archive
-from exchange.services.runtime.parties import home_client, load_parties
+from exchange.services.runtime.peers.history_reading import with_archive
+from exchange.services.runtime.peers.parties import home_client, load_parties
 
 if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import Archive

@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import fields
 
-from exchange.feeds.forced_orders import FORCED_SOURCES
-from exchange.model.decimals import decimal_text, parse_units
+from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.event import OrderState, Trade
-from exchange.model.instrument import Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.notation.decimals import decimal_text, parse_units
 from exchange.model.units import CASH_DECIMALS
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting import away_fills, content_rules, people
 from exchange.services.reporting import iso20022 as iso
 from exchange.services.reporting.job import AMENDMENTS, Job
 from exchange.services.runtime.history.files import time_of
-from exchange.services.runtime.parties import CCP, VENUE
+from exchange.services.runtime.peers.parties import CCP, VENUE
 
 if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import Archive

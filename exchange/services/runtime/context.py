@@ -18,33 +18,33 @@ from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.client.feeds.events import Position
 from exchange.config.address import join_address
 from exchange.engine.port import Engine
-from exchange.model.instrument import Instrument
-from exchange.model.shards import shard_number
-from exchange.model.stored_format import Unreadable
+from exchange.model.market.instrument import Instrument
+from exchange.model.store.shards import shard_number
+from exchange.model.versions.stored_format import Unreadable
 from exchange.redaction import redact
 from exchange.rpc.access.access_log import AccessLog, Origin
 from exchange.rpc.access.principal import NOBODY, Principal
 from exchange.rpc.access.tls_context import server_context
 from exchange.rpc.call import Policy
-from exchange.services.runtime import listeners
-from exchange.services.runtime.access_events import read_access_events, unread_access_logs
-from exchange.services.runtime.authentication import Authentication, Verifier
-from exchange.services.runtime.checkpoint import read_checkpoint, write_checkpoint
-from exchange.services.runtime.cluster_link import ClusterLink
+from exchange.services.runtime.access import listeners
+from exchange.services.runtime.access.access_events import read_access_events, unread_access_logs
+from exchange.services.runtime.access.authentication import Authentication, Verifier
 from exchange.services.runtime.edition_defaults import config_under
-from exchange.services.runtime.lease import Lease
-from exchange.services.runtime.rebuilding import SUFFIX, set_aside
-from exchange.services.runtime.reference_data import ReferenceData
-from exchange.services.runtime.rewinding import Notices, Rewinds
+from exchange.services.runtime.link.cluster_link import ClusterLink
+from exchange.services.runtime.link.lease import Lease
+from exchange.services.runtime.link.reference_data import ReferenceData
+from exchange.services.runtime.link.shard_logs import ShardLogs
+from exchange.services.runtime.link.venue_directory import VenueDirectory
 from exchange.services.runtime.settings import Plan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
-from exchange.services.runtime.shard_logs import ShardLogs
-from exchange.services.runtime.venue_directory import VenueDirectory
+from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
+from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
+from exchange.services.runtime.state.rewinding import Notices, Rewinds
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
-    from exchange.services.runtime.store import Migration, Store
-    from exchange.services.runtime.store_rewind import Rewinder
+    from exchange.services.runtime.state.store import Migration, Store
+    from exchange.services.runtime.state.store_rewind import Rewinder
 
 C = TypeVar("C")
 T = TypeVar("T")
@@ -243,8 +243,8 @@ class Context(Clients, Generic[C]):
         """
         from sqlalchemy import URL
 
-        from exchange.services.runtime.store import Store
-        from exchange.services.runtime.store_rewind import start_over
+        from exchange.services.runtime.state.store import Store
+        from exchange.services.runtime.state.store_rewind import start_over
 
         default = URL.create("sqlite", database=str(self.data_dir / "store.sqlite"))
         store = Store(
@@ -267,7 +267,7 @@ class Context(Clients, Generic[C]):
         self, store: Store, work: Rewinder, *, without_fork: bool = False
     ) -> None:
         """Take a store back if that is due, as `Rewinds.due` decides, and watch it for gaps."""
-        from exchange.services.runtime.store_rewind import rewind_store
+        from exchange.services.runtime.state.store_rewind import rewind_store
 
         def on_gap(number: int, seq: int) -> None:
             (shard,) = (shard for shard in self.shards if shard.number == number)
@@ -358,7 +358,7 @@ class Context(Clients, Generic[C]):
 
     async def serve_grpc(self, *apis: Any, policies: Sequence[Policy] = ()) -> None:
         """Serve and publish gRPC services, given as descriptor, servicer, descriptor, ..."""
-        from exchange.services.runtime.grpc_host import GrpcHost
+        from exchange.services.runtime.access.grpc_host import GrpcHost
 
         flat = [part for api in apis for part in (api if isinstance(api, tuple) else [api])]
         if address := self.settings.grpc_listen.get(self.name):

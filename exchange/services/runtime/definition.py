@@ -13,7 +13,7 @@ import msgspec
 from exchange.config.installed_services import service_names as service_names  # noqa: PLC0414
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
-from exchange.model.findings import Finding
+from exchange.model.venue.findings import Finding
 
 
 class NoConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from exchange.model.editions import default_of, keys_of_table
+from exchange.model.venue.editions import default_of, keys_of_table
 from exchange.services.runtime.settings import Plan
 
 

@@ -8,9 +8,9 @@ from typing import Any
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.directory import Directory
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale, shown_price
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.units import NS_PER_S, TIMESTAMP_MAX_NS
 
 PAGE_DEFAULT, PAGE_MAX = 100, 1000

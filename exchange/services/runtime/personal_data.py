@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 from exchange.errors import OperatorFault
 from exchange.files.text import read_secret
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 KEY_MARK, PURGE_MARK = "personal_key", "personal_purge"
 KEY_CHARS_MIN = 32

@@ -14,9 +14,9 @@ from exchange.config.node_config import TlsConfig
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files import documents
-from exchange.services.runtime.copies import Copies
 from exchange.services.runtime.definition import Service, load_service, service_names
-from exchange.services.runtime.shared_memory import SharedMemory
+from exchange.services.runtime.ipc.copies import Copies
+from exchange.services.runtime.ipc.shared_memory import SharedMemory
 
 
 class ClusterAccess(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

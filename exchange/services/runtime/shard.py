@@ -19,19 +19,19 @@ from exchange.client import (
 from exchange.client.errors import Fault
 from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.engine.port import Engine
-from exchange.feeds.directory import DIRECTORY_KINDS
-from exchange.model.batch import having
-from exchange.model.event_scan import Kinds
-from exchange.model.histories import Fork, fork_of
-from exchange.model.shards import id_base
+from exchange.feeds.refdata.directory import DIRECTORY_KINDS
+from exchange.model.batches.batch import having
+from exchange.model.batches.event_scan import Kinds
+from exchange.model.store.histories import Fork, fork_of
+from exchange.model.store.shards import id_base
 from exchange.rpc.access.key_auth import Delegation
 from exchange.rpc.access.principal import Principal
-from exchange.services.runtime.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
-from exchange.services.runtime.consumer import Consumer
 from exchange.services.runtime.history.backfill import stored_pages
-from exchange.services.runtime.lease import Lease
-from exchange.services.runtime.reference_data import take_snapshot
-from exchange.services.runtime.shard_logs import Log
+from exchange.services.runtime.link.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
+from exchange.services.runtime.link.consumer import Consumer
+from exchange.services.runtime.link.lease import Lease
+from exchange.services.runtime.link.reference_data import take_snapshot
+from exchange.services.runtime.link.shard_logs import Log
 
 T = TypeVar("T")
 

@@ -15,8 +15,8 @@ from exchange.api.v1.shard_transfer_service_pb2 import FundsInFlight
 from exchange.client import AsyncClient, ClientError
 from exchange.client.calls.symbol_move import finish_move
 from exchange.client.errors import RefusedError
-from exchange.feeds.records import UnreadableRecord, decode_record
-from exchange.model.shard_moves import MOVES, RUNNING, Move
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.store.shard_moves import MOVES, RUNNING, Move
 from exchange.services.shards.repair import Watcher
 
 ROUND_S = 0.25

@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Generic, NamedTuple, TypeVar
 
 from exchange.client import AsyncClient
-from exchange.feeds.records import decode_record
-from exchange.model.shard_moves import Problem
+from exchange.feeds.refdata.records import decode_record
+from exchange.model.store.shard_moves import Problem
 
 T = TypeVar("T")
 Action = Callable[[], Awaitable[object]]

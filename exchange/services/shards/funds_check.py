@@ -16,8 +16,8 @@ import msgspec
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client.errors import RefusedError
 from exchange.client.orders.commands import new_id
-from exchange.model import shard_moves as model
-from exchange.model.shard_moves import Drift, Problem, Total, text_of, units_of
+from exchange.model.store import shard_moves as model
+from exchange.model.store.shard_moves import Drift, Problem, Total, text_of, units_of
 from exchange.services.shards.findings import REASON, Finding, Shards, Stored, read_all
 
 _NOTHING = Stored(Total(), 0)

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from exchange.client import AsyncClient
 from exchange.client.errors import Fault, SeqNotAvailableError, UnavailableError
-from exchange.feeds.records import decode_record
-from exchange.model.batch import EventBatch
-from exchange.model.record_store import RecordChanged
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted
-from exchange.model.shard_moves import STEPS, Step
-from exchange.model.shard_transfer import PARCELS, SHARD_OPERATOR
+from exchange.feeds.refdata.records import decode_record
+from exchange.model.batches.batch import EventBatch
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shard_moves import STEPS, Step
+from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR
 
 READ_S = 60.0
 

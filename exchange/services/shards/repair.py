@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from exchange.client import AsyncClient
 from exchange.client.errors import NotFoundError, RefusedError
-from exchange.model import histories
-from exchange.model.shard_moves import PROBLEMS, Problem, alarm_text
+from exchange.model.store import histories
+from exchange.model.store.shard_moves import PROBLEMS, Problem, alarm_text
 from exchange.services.shards.findings import Action, Finding, Shards, read_all
 from exchange.services.shards.funds_check import check_funds
 from exchange.services.shards.move_history import MoveHistory

@@ -21,11 +21,11 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client.calls.symbol_move import halts_before, update_parcel
 from exchange.client.errors import NotFoundError, RefusedError
 from exchange.client.orders.commands import new_id
-from exchange.model import shard_moves as model
 from exchange.model.enums import InstrumentStatus
-from exchange.model.shard_moves import Drift, Move, Problem, Step
-from exchange.model.shard_transfer import PARCELS
-from exchange.model.shards import ALREADY_SO, SYMBOLS, WRONG_SHARD, Placement
+from exchange.model.store import shard_moves as model
+from exchange.model.store.shard_moves import Drift, Move, Problem, Step
+from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.shards import ALREADY_SO, SYMBOLS, WRONG_SHARD, Placement
 from exchange.services.shards.findings import REASON, Action, Finding, Shards, Stored, read_all
 from exchange.services.shards.move_history import MoveHistory, Taken, parcel_at
 from exchange.services.shards.position_check import check_positions

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.public_market import PublicMarket
-from exchange.model.instrument import Instrument
+from exchange.feeds.market.public_market import PublicMarket
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime.history.files import overlapping, seq_of, time_of
 from exchange.services.surveillance.detection.insider import Inquiry

@@ -9,11 +9,11 @@ import msgspec
 
 from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import Side
-from exchange.model.spelling import one_of
+from exchange.model.notation.spelling import one_of
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.venue_directory import local_id, venue_id
+from exchange.services.runtime.link.venue_directory import local_id, venue_id
 from exchange.services.surveillance.detection.state import Alert
 
 NAMESPACE = "surveillance.cases"

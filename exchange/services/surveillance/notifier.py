@@ -8,15 +8,15 @@ from typing import Any
 
 from exchange.errors import OperatorFault, Overloaded
 from exchange.files.text import read_secret
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_columns import rows
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.event import InstrumentChanged, PhaseChanged
-from exchange.model.event_columns import rows
-from exchange.model.risk_event import EmergencyClosed
+from exchange.model.money.risk_event import EmergencyClosed
 from exchange.schedule.moments import show_moment
 from exchange.services.runtime import Context, Shard
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.webhooks import Webhooks, check_url
+from exchange.services.runtime.outbound.webhooks import Webhooks, check_url
+from exchange.services.runtime.state.store import Store
 
 _STOPPED = {Phase.HALTED, Phase.VOLATILITY_AUCTION}
 

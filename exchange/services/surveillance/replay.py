@@ -10,15 +10,15 @@ from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from exchange.api.v1 import surveillance_service_pb2 as pb
-from exchange.feeds.directory import Directory
-from exchange.feeds.public_market import PublicMarket
+from exchange.feeds.market.public_market import PublicMarket
+from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
-from exchange.model.codec import EventRecord
-from exchange.model.decimals import decimal_text
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import OrderFlag, Side
-from exchange.model.event_scan import kinds_of
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import EventRecord
 from exchange.services.runtime import lookups
 from exchange.services.surveillance.detection.state import Alert
 

@@ -7,7 +7,7 @@ from functools import partial
 
 import msgspec
 
-from exchange.model.stored_format import Unreadable
+from exchange.model.versions.stored_format import Unreadable
 from exchange.services.runtime import Context, Position, Service
 from exchange.services.surveillance.thresholds import Thresholds
 

@@ -11,13 +11,13 @@ import msgspec
 
 from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.spelling import one_of
-from exchange.model.stored_format import decode_stored
+from exchange.model.notation.spelling import one_of
+from exchange.model.versions.stored_format import decode_stored
 from exchange.rpc.call import Call
 from exchange.schedule.dates import ORDERS
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.history_reading import with_archive
-from exchange.services.runtime.venue_directory import local_id, venue_id
+from exchange.services.runtime.link.venue_directory import local_id, venue_id
+from exchange.services.runtime.peers.history_reading import with_archive
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.cases import (
     LOST,

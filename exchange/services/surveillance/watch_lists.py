@@ -11,13 +11,13 @@ from functools import partial
 import msgspec
 
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.directory import Directory
-from exchange.feeds.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.enums import Side
-from exchange.model.shards import SUB_ACCOUNTS
-from exchange.model.spelling import one_of
-from exchange.model.stored_format import Unreadable, decode_stored
+from exchange.model.notation.spelling import one_of
+from exchange.model.store.shards import SUB_ACCOUNTS
 from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
+from exchange.model.versions.stored_format import Unreadable, decode_stored
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_bound, parse_moment, show_moment
 from exchange.services.runtime import lookups

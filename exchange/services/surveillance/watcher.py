@@ -19,17 +19,17 @@ from google.protobuf.json_format import MessageToDict
 
 from exchange.client import SeqNotAvailableError
 from exchange.errors import ClientFault
-from exchange.model.batch import EventBatch, having
+from exchange.model.batches.batch import EventBatch, having
+from exchange.model.batches.event_columns import rows
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import InstrumentChanged, PhaseChanged
-from exchange.model.event_columns import rows
-from exchange.model.event_scan import kinds_of
-from exchange.model.record_store import RecordChanged
-from exchange.model.risk_event import EmergencyClosed
+from exchange.model.money.risk_event import EmergencyClosed
+from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Position, Shard
-from exchange.services.runtime.history_reading import with_archive
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.venue_directory import venue_id
+from exchange.services.runtime.link.venue_directory import venue_id
+from exchange.services.runtime.peers.history_reading import with_archive
+from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.backtest import investigate
 from exchange.services.surveillance.cases import alert_message

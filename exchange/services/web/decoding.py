@@ -15,7 +15,7 @@ import msgspec
 from aiohttp import web
 
 from exchange.errors import invalid
-from exchange.model import spelling
+from exchange.model.notation import spelling
 from exchange.services.web.problems import Problem
 
 BODY_BYTES_MAX = 64 << 10

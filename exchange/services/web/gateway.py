@@ -14,8 +14,8 @@ from aiohttp import web
 from exchange.client import AsyncClient
 from exchange.errors import ClientFault, invalid
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
-from exchange.services.runtime.order_history import OrderHistory
-from exchange.services.runtime.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import Counts
+from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.binance.listen_keys import ListenKeys
 from exchange.services.web.binance.movements import (
     FuturesChange,

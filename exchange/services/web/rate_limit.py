@@ -6,7 +6,7 @@ import math
 import time
 from collections import OrderedDict
 
-from exchange.services.runtime.shared_memory import SharedBuckets
+from exchange.services.runtime.ipc.shared_memory import SharedBuckets
 from exchange.services.web.problems import Problem
 
 BURST_S = 2

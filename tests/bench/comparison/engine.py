@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from struct import pack
 
-from exchange.model.codec import encode_entry
 from exchange.model.enums import OrdType, TimeInForce
+from exchange.model.wire.codec import encode_entry
 from tests.bench.comparison.replay import replays, run_timed
 from tests.bench.comparison.tape import CANCEL, NEW, read_tape
 from tests.bench.workload import BATCH, NS_PER_ENTRY, START_NS, TICK, PlainWorkload, Tape

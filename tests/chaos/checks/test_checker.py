@@ -15,8 +15,7 @@ from chaos.checks.history import History, Key, State
 from chaos.checks.journal_reader import quarantined
 from exchange.engine.build import build_engine
 from exchange.engine.reference.engine import ReferenceEngine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, encode_command, encode_entry, encode_event
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import (
     CancelOrder,
     Command,
@@ -28,7 +27,8 @@ from exchange.model.command import (
 )
 from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import OrderState, Repeated, Trade
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.wire.codec import encode_batch, encode_command, encode_entry, encode_event
 from storage.memory import MemoryJournal
 
 PX = 1_000_000_000

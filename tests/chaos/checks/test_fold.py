@@ -9,8 +9,8 @@ import pytest
 
 from chaos.checks.fold import MarketFold
 from exchange.model.event import Event
-from exchange.model.risk_command import AdjustPosition, BustTrade, CorrectTrade
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.risk_command import AdjustPosition, BustTrade, CorrectTrade
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from tests.exchange.feeds.market_run import MarketRun
 from tests.recorder import buy, sell
 

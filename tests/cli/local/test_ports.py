@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cli.local.ports import free_node_ports, free_port, free_ports
-from exchange.services.runtime.listeners import RememberedPorts
+from exchange.services.runtime.access.listeners import RememberedPorts
 
 
 def test_a_port_is_not_given_twice_before_its_server_listens():

@@ -20,7 +20,7 @@ from exchange.client.transport.endpoints import ORDER_SERVICE
 from exchange.client.transport.route import Route
 from exchange.client.transport.streams import SILENCE_S, messages_of
 from exchange.errors import NotLeader
-from exchange.feeds.subscription import HistoryGone
+from exchange.feeds.readers.subscription import HistoryGone
 from exchange.rpc.translate.status import DETAILS_KEY, answer
 from tests.clock import Clock
 from tests.effort import often

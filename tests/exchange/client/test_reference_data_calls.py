@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.client import RefusedError, instrument
-from exchange.model.price_scale import PRICE_SCALES_KEY
+from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import pytest
 from exchange.client import ClientError, NotFoundError
 from exchange.client.messages import FeeSchedule
 from exchange.client.orders.commands import cancel_order, new_order, replace_order
-from exchange.model.order_marks import order_marks, order_marks_plain
+from exchange.model.batches.order_marks import order_marks, order_marks_plain
 
 COMMANDS = (
     new_order("ABC", "buy", 30, "10.00", cl_ord_id="filled", terms={"display_qty": 10}),

@@ -25,7 +25,7 @@ from exchange.config.node_config import (
 )
 from exchange.config.tracing_config import TracingConfig
 from exchange.errors import OperatorFault
-from exchange.model.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
+from exchange.model.wire.codec import ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX
 
 FULL = """
 data_dir = "/var/lib/lockstep"

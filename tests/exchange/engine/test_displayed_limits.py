@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
-from exchange.model.risk import DISPLAY_FLAGS
+from exchange.model.money.risk import DISPLAY_FLAGS
 from tests.recorder import ABC, buy, replace
 from tests.risk_desk import RiskDesk
 

@@ -9,15 +9,15 @@ from msgspec.structs import replace
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.ledger.ledger import Ledger
-from exchange.model import perpetual as p
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import EpochStarted
 from exchange.model.enums import AssetClass, OrderFlag, OrdType, Side
 from exchange.model.event import AdminRejected, Rejected, Trade
-from exchange.model.margin import SetMarks, SuppliedMark
-from exchange.model.risk import AccountFlag, AccountLimits
-from exchange.model.risk_command import AdjustCash, SetAccountLimits
-from exchange.model.risk_event import VariationSettled
+from exchange.model.money import perpetual as p
+from exchange.model.money.margin import SetMarks, SuppliedMark
+from exchange.model.money.risk import AccountFlag, AccountLimits
+from exchange.model.money.risk_command import AdjustCash, SetAccountLimits
+from exchange.model.money.risk_event import VariationSettled
 from tests.recorder import ABC, Recorder, order, with_terms
 
 HOUR, FUND, MAKER, TRADER = 3_600 * 10**9, 1, 2, 3

@@ -10,13 +10,13 @@ from typing import Any
 from hypothesis import strategies as st
 
 from exchange.engine.port import Engine
-from exchange.feeds.history import History
+from exchange.feeds.index.history import History
 from exchange.model import event as e
-from exchange.model.batch import EventBatch
-from exchange.model.codec import EventRecord
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import Command
 from exchange.model.enums import Side
 from exchange.model.event import Event
+from exchange.model.wire.codec import EventRecord
 from storage.event_layout import EventBatchRecord
 from storage.memory_index import MemoryEventStore
 from tests.recorder import Recorder, order

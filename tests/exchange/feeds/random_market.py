@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_entry
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import encode_entry
 from tests.fuzz.course import Course
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from exchange.feeds.cadence import Cadence
-from exchange.feeds.order_books import OrderBooks
+from exchange.feeds.market.order_books import OrderBooks
+from exchange.feeds.readers.cadence import Cadence
 from tests.exchange.feeds.market_run import MarketRun
 from tests.recorder import buy
 

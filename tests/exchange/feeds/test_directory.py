@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given, settings
 
 from exchange.engine.port import Engine
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import CreateAccount, CreateMember, Halt
 from exchange.model.enums import Phase
 from tests.effort import often

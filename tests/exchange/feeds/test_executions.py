@@ -10,15 +10,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.feeds import executions
-from exchange.feeds.executions import ExecutionFeed, ExecutionSubscription
-from exchange.feeds.history import History
-from exchange.feeds.read_scheduler import Turns
-from exchange.feeds.subscription import HistoryGone, SlowReader
-from exchange.model import excerpt
-from exchange.model.codec import EventRecord
+from exchange.feeds.index.history import History
+from exchange.feeds.members import executions
+from exchange.feeds.members.executions import ExecutionFeed, ExecutionSubscription
+from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.subscription import HistoryGone, SlowReader
+from exchange.model.batches import excerpt
 from exchange.model.command import Command
-from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
+from exchange.model.wire.codec import EventRecord
 from tests.effort import often
 from tests.exchange.feeds.market_run import (
     Entries,

@@ -14,15 +14,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.errors import Overloaded
-from exchange.feeds import history as history_module
-from exchange.feeds.history import History
-from exchange.feeds.index_keys import index_keys
-from exchange.feeds.subscription import HistoryGone
-from exchange.model import packed_batch
-from exchange.model.batch import EventBatch
+from exchange.feeds.index import history as history_module
+from exchange.feeds.index.history import History
+from exchange.feeds.index.index_keys import index_keys
+from exchange.feeds.readers.subscription import HistoryGone
+from exchange.model.batches import packed_batch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import NATIVE_SCAN, members_of
 from exchange.model.event import Trade
-from exchange.model.event_scan import NATIVE_SCAN, members_of
-from exchange.model.retirement import RetiredRetry
+from exchange.model.orders.retirement import RetiredRetry
 from storage.errors import CorruptionError, DiskFaultError
 from storage.event_layout import EventBatchRecord
 from storage.memory_index import MemoryEventStore

@@ -7,11 +7,11 @@ from unittest import mock
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.feeds import index_groups
-from exchange.feeds.index_groups import grouped, grouped_plain, scan
-from exchange.feeds.index_keys import KEY, KEY_OWNER_BYTES, index_keys
-from exchange.model.batch import EventBatch
-from exchange.model.codec import join_batches
+from exchange.feeds.index import index_groups
+from exchange.feeds.index.index_groups import grouped, grouped_plain, scan
+from exchange.feeds.index.index_keys import KEY, KEY_OWNER_BYTES, index_keys
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import join_batches
 from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun, entries, memory_history, trading
 from tests.recorder import buy

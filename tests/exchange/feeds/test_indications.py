@@ -7,13 +7,13 @@ from unittest import mock
 
 import pytest
 
-from exchange.feeds import indications
-from exchange.feeds.indications import IndicationFeed
-from exchange.feeds.subscription import EVERY, SlowReader
-from exchange.model.batch import EventBatch
+from exchange.feeds.market import indications
+from exchange.feeds.market.indications import IndicationFeed
+from exchange.feeds.readers.subscription import EVERY, SlowReader
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import Command
-from exchange.model.dark import DarkCrossed, DarkIndication
 from exchange.model.enums import Side
+from exchange.model.market.dark import DarkCrossed, DarkIndication
 from tests.dark_desk import BLOCK, SECOND_NS, dark_buy, dark_market, dark_sell, set_rules
 from tests.recorder import Recorder, cancel
 

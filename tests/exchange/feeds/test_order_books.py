@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.engine.port import DepthView, Engine, LevelView
-from exchange.feeds import order_books
-from exchange.feeds.order_books import BookSubscription, BookUpdate, OrderBooks
+from exchange.feeds.market import order_books
+from exchange.feeds.market.order_books import BookSubscription, BookUpdate, OrderBooks
 from exchange.model.enums import Side
 from exchange.model.event import LevelChanged
 from tests.effort import often

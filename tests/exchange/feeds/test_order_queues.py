@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import build_engine
-from exchange.feeds.order_queues import Action, OrderQueues, saved_queues, unpack_changes
-from exchange.model.event_scan import NATIVE_SCAN
+from exchange.feeds.market.order_queues import Action, OrderQueues, saved_queues, unpack_changes
+from exchange.model.batches.event_scan import NATIVE_SCAN
 from tests.effort import often
 from tests.exchange.feeds.random_market import random_batches
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from exchange.feeds.read_scheduler import MOVES_S, SLICE_S, Turns
+from exchange.feeds.readers.read_scheduler import MOVES_S, SLICE_S, Turns
 
 ROW_S = SLICE_S / 4
 ROWS = 100

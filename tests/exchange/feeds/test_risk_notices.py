@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.risk_notices import LOGGED_PER_S, RiskNotices
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, encode_event
-from exchange.model.margin import LiquidationOrdered
+from exchange.feeds.members.risk_notices import LOGGED_PER_S, RiskNotices
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.wire.codec import encode_batch, encode_event
 
 
 def test_liquidations_are_all_kept_but_only_some_are_logged(caplog):

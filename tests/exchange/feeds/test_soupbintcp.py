@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.feeds.soupbintcp import Login, ServerSession, SoupError, packet
+from exchange.feeds.readers.soupbintcp import Login, ServerSession, SoupError, packet
 
 
 def test_a_session_from_login_to_logout_in_single_bytes():

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given, settings
 from msgspec.structs import replace
 
-from exchange.feeds import executions, source_filter
+from exchange.feeds.members import executions, source_filter
 from exchange.feeds.native import NATIVE
 from exchange.model import event as e
+from exchange.model.batches.excerpt import By, excerpts
 from exchange.model.command import NewOrder
 from exchange.model.enums import TimeInForce
-from exchange.model.excerpt import By, excerpts
 from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun, entries
 from tests.exchange.feeds.test_executions import Rig

@@ -11,18 +11,18 @@ from hypothesis import strategies as st
 
 from exchange.engine.port import Engine
 from exchange.engine.reference.control.sessions import RETURN_NS
-from exchange.feeds import status_feed
-from exchange.feeds.status_feed import StatusFeed, StatusSubscription, StatusUpdate
-from exchange.feeds.subscription import EVERY
-from exchange.feeds.trading_states import TradingState, TradingStates
+from exchange.feeds.market import status_feed
+from exchange.feeds.market.status_feed import StatusFeed, StatusSubscription, StatusUpdate
+from exchange.feeds.market.trading_states import TradingState, TradingStates
+from exchange.feeds.readers.subscription import EVERY
 from exchange.model import command as c
-from exchange.model.auction_command import SetIndex, SetTradingRules
-from exchange.model.auction_event import AuctionExtended
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import Command, Halt, SetPhase
 from exchange.model.enums import BreakerScope, Phase, Side
-from exchange.model.event_scan import kinds_of
-from exchange.model.matching_rules import MatchingRules, SetIpo, SetMatchingRules
-from exchange.model.trading_rules import TradingRules, default_rules
+from exchange.model.market.auction_command import SetIndex, SetTradingRules
+from exchange.model.market.auction_event import AuctionExtended
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.market.trading_rules import TradingRules, default_rules
 from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun
 from tests.recorder import buy, sell

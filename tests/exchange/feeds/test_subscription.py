@@ -7,7 +7,7 @@ import weakref
 
 import pytest
 
-from exchange.feeds.subscription import TAKEN_WEIGHT, LiveQueue, Readers, SlowReader
+from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, Readers, SlowReader
 
 
 async def test_a_reader_gets_all_that_waits_at_once_and_in_order() -> None:

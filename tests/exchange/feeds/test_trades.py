@@ -11,20 +11,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.feeds import history as history_module
-from exchange.feeds import index_groups, trades
-from exchange.feeds.history import History
-from exchange.feeds.index_keys import KEY, SEQ_VALUE, Revision, index_keys
-from exchange.feeds.ports import IndexKeys
-from exchange.feeds.read_scheduler import Turns
-from exchange.feeds.subscription import HistoryGone, SlowReader
-from exchange.feeds.trades import TradeFeed, TradeSubscription, TradeTick, ticks
-from exchange.model.batch import EventBatch
+from exchange.feeds.index import history as history_module
+from exchange.feeds.index import index_groups
+from exchange.feeds.index.history import History
+from exchange.feeds.index.index_keys import KEY, SEQ_VALUE, Revision, index_keys
+from exchange.feeds.index.ports import IndexKeys
+from exchange.feeds.market import trades
+from exchange.feeds.market.trades import TradeFeed, TradeSubscription, TradeTick, ticks
+from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.subscription import HistoryGone, SlowReader
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.excerpt import Excerpt, Print
 from exchange.model.command import Command
 from exchange.model.enums import ExecType
 from exchange.model.event import Trade
-from exchange.model.excerpt import Excerpt, Print
-from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
 from tests.effort import often
 from tests.exchange.feeds.market_run import Entries, MarketRun, memory_history, trading
 from tests.recorder import buy, sell

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import encode_batch
+from exchange.model.batches.batch import EventBatch, Outcome
+from exchange.model.wire.codec import encode_batch
 from exchange.rpc.access import access_log
 from exchange.rpc.access.access_log import AccessLog, Origin, with_origins
 from exchange.rpc.access.principal import Principal

@@ -9,7 +9,7 @@ import pytest
 
 from exchange.api.v1 import common_pb2
 from exchange.model import enums
-from exchange.model.identity import REUSE_ID
+from exchange.model.orders.identity import REUSE_ID
 from exchange.model.reject import RejectReason
 
 

@@ -13,8 +13,8 @@ from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.engine.build import build_engine
 from exchange.errors import ClientFault, NotLeader
 from exchange.gateway.cluster_ports import DrCheck, DrStatus, RegisterView
-from exchange.gateway.services.cluster_control import REASON_CHARS_MAX
-from exchange.model.batch import EventBatch
+from exchange.gateway.services.cluster.cluster_control import REASON_CHARS_MAX
+from exchange.model.batches.batch import EventBatch
 from tests.exchange.gateway.venue import OPERATOR, Venue, refused
 
 

@@ -10,8 +10,8 @@ import pytest
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.risk_service_pb2 import BustTradeRequest, CorrectTradeRequest
-from exchange.feeds import executions
-from exchange.model.batch import EventBatch
+from exchange.feeds.members import executions
+from exchange.model.batches.batch import EventBatch
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, drained, refused
 
 

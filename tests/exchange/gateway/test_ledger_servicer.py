@@ -10,7 +10,7 @@ import pytest
 
 from exchange.api.v1 import ledger_service_pb2 as pb
 from exchange.api.v1 import risk_service_pb2 as risk
-from exchange.feeds import account_history
+from exchange.feeds.index import account_history
 from exchange.ledger.accounts import Kind
 from exchange.ledger.postings import EntryKind
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, refused

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from exchange.feeds.subscription import LiveQueue
+from exchange.feeds.readers.subscription import LiveQueue
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle
 
 

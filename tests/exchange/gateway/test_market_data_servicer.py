@@ -9,7 +9,7 @@ from exchange.api.v1 import cluster_service_pb2 as cluster
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.api.v1 import reference_data_service_pb2 as reference
-from exchange.feeds import read_scheduler
+from exchange.feeds.readers import read_scheduler
 from exchange.gateway.session.codec_choice import BUILT_CODECS
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, PX, Venue, refused
 

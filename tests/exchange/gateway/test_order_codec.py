@@ -9,18 +9,18 @@ import pytest
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import ClientFault, OperatorFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.session.codec_choice import BUILT_CODECS, build_codec
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import (
+from exchange.model.batches.batch import EventBatch, Outcome
+from exchange.model.command import CreateInstrument, CreateMember, NewOrder, OpenSession
+from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
+from exchange.model.market.instrument import Instrument
+from exchange.model.wire.codec import (
     command_records,
     decode_command,
     encode_command,
     encode_entry,
 )
-from exchange.model.command import CreateInstrument, CreateMember, NewOrder, OpenSession
-from exchange.model.enums import AssetClass, OrdType, Side, StpMode, TimeInForce
-from exchange.model.instrument import Instrument
 from exchange.rpc.translate.order_codec import OrderCodec
 from tests.exchange.gateway.venue import PX, limit
 

@@ -11,7 +11,7 @@ from exchange.api.v1 import admin_service_pb2 as admin
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.port import Engine, OrderView
 from exchange.engine.reference.engine import ReferenceEngine
-from exchange.gateway.services import order_queries, order_scan, position_scan
+from exchange.gateway.services.orders import order_queries, order_scan, position_scan
 from tests.exchange.gateway.venue import M1, M2, OPERATOR, Venue, instrument, refused
 
 

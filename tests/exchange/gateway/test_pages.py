@@ -11,7 +11,7 @@ from exchange.api.v1 import market_data_service_pb2 as market_data
 from exchange.api.v1 import reference_data_service_pb2 as reference
 from exchange.api.v1 import risk_service_pb2 as risk
 from exchange.api.v1.common_pb2 import KILL_SCOPE_ACCOUNT, KILL_SCOPE_MARKET
-from exchange.gateway.services import risk_servicer
+from exchange.gateway.services.money import risk_servicer
 from exchange.rpc.market_data import trading_status
 from exchange.rpc.translate import admin as translate_admin
 from exchange.rpc.translate.page_token import encode_page_token

@@ -16,9 +16,9 @@ from exchange.api.v1.policy_service_pb2 import (
 )
 from exchange.client import ClientError
 from exchange.client.messages import FeeSchedule, Instrument, MarginTerms, Mark
-from exchange.feeds import perpetual_history
-from exchange.gateway.services import margin_requests
-from exchange.model.perpetual import IncomeKind
+from exchange.feeds.index import perpetual_history
+from exchange.gateway.services.money import margin_requests
+from exchange.model.money.perpetual import IncomeKind
 from exchange.node.market import perpetual_watch
 from tests.exchange.node.market.test_telemetry import scrape
 from tests.exchange.services.consolidator.rig import folder, quote, settings

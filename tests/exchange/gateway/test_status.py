@@ -19,7 +19,7 @@ from exchange.errors import (
     OutcomeUnknown,
     Overloaded,
 )
-from exchange.feeds.subscription import HistoryGone, SlowReader
+from exchange.feeds.readers.subscription import HistoryGone, SlowReader
 from exchange.model.reject import RejectReason
 from exchange.rpc.catalogue import node_services
 from exchange.rpc.metrics import CODE_NAMES

@@ -15,8 +15,8 @@ from exchange.api.v1.latency_service_pb2_grpc import LatencyServiceStub
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
-from exchange.feeds.records import Record, Records, UnreadableRecord
-from exchange.gateway.services.runtime_servicer import consumer_positions
+from exchange.feeds.refdata.records import Record, Records, UnreadableRecord
+from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
 from exchange.services.identity.housekeeping import sweep
 from tests.cli.conftest import run
 from tests.service_rig import refusal, venue

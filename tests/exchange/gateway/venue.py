@@ -32,7 +32,7 @@ from exchange.api.v1 import order_service_pb2 as orders
 from exchange.config.node_config import AuthConfig, LimitsConfig, NodeConfig, TlsConfig
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
-from exchange.feeds.history import History
+from exchange.feeds.index.history import History
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.server import GatewayServer
 from exchange.node.market.alarms import Alarms

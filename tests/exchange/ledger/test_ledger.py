@@ -16,13 +16,13 @@ from exchange.errors import InvariantViolation
 from exchange.ledger.accounts import Kind, LedgerAccount, Unit
 from exchange.ledger.ledger import Ledger
 from exchange.model import command as c
-from exchange.model.batch import EventBatch
-from exchange.model.codec import decode_batch_head, encode_batch, encode_event
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import AssetClass
 from exchange.model.event import Event, Trade
-from exchange.model.instrument import Instrument
-from exchange.model.risk_command import BustTrade, CorrectTrade
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted, TradeBusted, TradeFees
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, TradeBusted, TradeFees
+from exchange.model.wire.codec import decode_batch_head, encode_batch, encode_event
 from tests.golden.golden_file import read_log
 from tests.properties.risk_audit import RiskAudit
 from tests.properties.test_risk_long_runs import RiskTrader, opened

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import COMMAND_NO_TIMER, encode_batch, encode_event
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.event import TradingDayChanged
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import COMMAND_NO_TIMER, encode_batch, encode_event
 
 RAW = encode_batch(
     3,

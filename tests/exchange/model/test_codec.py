@@ -6,7 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from exchange.model.codec import (
+from exchange.model.command import Command, CommandKind, CreateMember, EpochStarted
+from exchange.model.event import BboChanged, Event, TradingDayChanged
+from exchange.model.layout import CodecError
+from exchange.model.wire.codec import (
     BATCH_HEAD_SIZE,
     COMMAND_NO_TIMER,
     ENTRY_HEAD_SIZE,
@@ -27,9 +30,6 @@ from exchange.model.codec import (
     encode_entry,
     encode_event,
 )
-from exchange.model.command import Command, CommandKind, CreateMember, EpochStarted
-from exchange.model.event import BboChanged, Event, TradingDayChanged
-from exchange.model.layout import CodecError
 from tests.strategies import wild_commands, wild_events
 
 U64 = st.integers(0, (1 << 64) - 1)

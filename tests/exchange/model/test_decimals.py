@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from cli.framework.params import NUMBER
 from exchange.client.decimals import scaled
 from exchange.errors import ClientFault
-from exchange.model.decimals import decimal_text, field_units, parse_units, trimmed_text
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.decimals import decimal_text, field_units, parse_units, trimmed_text
+from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.translate.money import cash_amount
 from exchange.scenario.decimals import to_integer
 from exchange.scenario.faults import StatementFault

@@ -7,12 +7,12 @@ from operator import attrgetter
 import pytest
 
 from exchange.engine.build import build_engine
-from exchange.model import event_scan
-from exchange.model.batch import EventBatch
+from exchange.model.batches import event_scan
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_columns import HEAD, columns, fields, rows
 from exchange.model.event import Accepted, Canceled, Rejected, Trade
-from exchange.model.event_columns import HEAD, columns, fields, rows
 from exchange.model.layout import FIXED_CODES, CodecError
-from exchange.model.records import EVENTS
+from exchange.model.wire.records import EVENTS
 from tests.exchange.feeds.random_market import random_batches
 
 

@@ -10,13 +10,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model import event_scan, excerpt
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, encode_command, encode_entry, encode_event
+from exchange.model.batches import event_scan, excerpt
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.level_notes import (
+    ChangedLevel,
+    LevelNotes,
+    PlainLevelNotes,
+    level_notes,
+)
 from exchange.model.event import Accepted, Event, LevelChanged, Trade
 from exchange.model.layout import CodecError
-from exchange.model.level_notes import ChangedLevel, LevelNotes, PlainLevelNotes, level_notes
-from exchange.model.records import EVENTS
+from exchange.model.wire.codec import encode_batch, encode_command, encode_entry, encode_event
+from exchange.model.wire.records import EVENTS
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
 from tests.strategies import wild_events

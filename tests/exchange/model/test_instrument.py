@@ -10,10 +10,10 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from exchange.model.band import NO_BAND
-from exchange.model.instrument import BAND_MAX_BP, MULTIPLIER_MAX, Instrument
-from exchange.model.rules_version import RULES_8
+from exchange.model.market.band import NO_BAND
+from exchange.model.market.instrument import BAND_MAX_BP, MULTIPLIER_MAX, Instrument
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX, QTY_DECIMALS_MAX, QTY_MAX
+from exchange.model.versions.rules_version import RULES_8
 from tests.recorder import ABC
 
 WRONG: list[tuple[str, tuple[Any, ...]]] = [

@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.engine.build import AUTO, build_engine
-from exchange.model import packed_batch
-from exchange.model.codec import encode_batch, encode_command, encode_entry, encode_event
+from exchange.model.batches import packed_batch
+from exchange.model.batches.event_scan import NATIVE_SCAN
+from exchange.model.batches.packed_batch import pack, unpack, unpack_plain
 from exchange.model.event import Event, LevelChanged
-from exchange.model.event_scan import NATIVE_SCAN
 from exchange.model.layout import CodecError
-from exchange.model.packed_batch import pack, unpack, unpack_plain
+from exchange.model.wire.codec import encode_batch, encode_command, encode_entry, encode_event
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
 from tests.strategies import wild_events

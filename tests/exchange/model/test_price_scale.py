@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import PRICE_MAX
 
 

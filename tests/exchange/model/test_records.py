@@ -9,16 +9,22 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.engine.reference.retirement.retire import TRADES_PER_EVENT
-from exchange.model.auction_event import TradingRulesChanged
-from exchange.model.codec import RECORD_HEAD_SIZE
 from exchange.model.command import Command, CommandKind
 from exchange.model.event import Event, EventKind
 from exchange.model.layout import FIXED_CODES, LIST_MAX, STRING_MAX, CodecError, Layout
-from exchange.model.margin import ROWS_MAX, SCENARIO_FIFTHS, SetMarginTerms, SetMarks, SuppliedMark
-from exchange.model.perpetual import TIERS_MAX, PerpetualTerms
-from exchange.model.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
-from exchange.model.retirement import TradesRetired
-from exchange.model.transfer import LEGS_MAX, SetObligations, Transfer
+from exchange.model.market.auction_event import TradingRulesChanged
+from exchange.model.money.margin import (
+    ROWS_MAX,
+    SCENARIO_FIFTHS,
+    SetMarginTerms,
+    SetMarks,
+    SuppliedMark,
+)
+from exchange.model.money.perpetual import TIERS_MAX, PerpetualTerms
+from exchange.model.money.transfer import LEGS_MAX, SetObligations, Transfer
+from exchange.model.orders.retirement import TradesRetired
+from exchange.model.wire.codec import RECORD_HEAD_SIZE
+from exchange.model.wire.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
 from tests.effort import often
 from tests.strategies import wild_record
 

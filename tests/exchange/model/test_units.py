@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.model import units
-from exchange.model.instrument import MULTIPLIER_MAX
+from exchange.model.market.instrument import MULTIPLIER_MAX
 
 I64_MAX = (1 << 63) - 1
 

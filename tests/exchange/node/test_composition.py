@@ -19,11 +19,16 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from exchange.config.node_config import LimitsConfig, NodeConfig, SnapshotConfig
 from exchange.engine.build import build_engine
 from exchange.errors import InvariantViolation, OperatorFault, Overloaded
-from exchange.model.batch import EventBatch
-from exchange.model.codec import decode_batch_head, decode_entry_head, encode_command, encode_entry
-from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.packed_batch import unpack
 from exchange.model.event import EpochChanged
-from exchange.model.packed_batch import unpack
+from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.model.wire.codec import (
+    decode_batch_head,
+    decode_entry_head,
+    encode_command,
+    encode_entry,
+)
 from exchange.node.composition import Node
 from exchange.node.data.open_data import ENGINE_VERSION_KEY, open_data
 from exchange.node.market import host as market_host

@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import build_engine
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import EpochStarted, Halt
 from exchange.model.event import CommandIgnored
-from exchange.model.histories import (
+from exchange.model.store.histories import (
     BASE_SINCE_NS,
     JUMP,
     Fork,
@@ -18,6 +17,7 @@ from exchange.model.histories import (
     fork_of,
     next_base,
 )
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.node.data.forking import Forking
 
 FORKS = [Fork(10, 0, 0, 1001, 0, 0, 1001), Fork(1005, 0, 0, 9001, 0, 0, 9001)]

@@ -8,7 +8,7 @@ import sys
 import textwrap
 from pathlib import Path
 
-from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.node.composition import EXIT_OK, EXIT_REFUSED
 from exchange.node.data.open_data import ENGINE_VERSION_KEY
 from exchange.node.process.fail_stop import EXIT_FAULT
@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 from exchange import node
 from exchange.config.node_config import NodeConfig
-from exchange.model.codec import encode_command
+from exchange.model.wire.codec import encode_command
 from exchange.model.command import CreateMember
 
 def on_started(running):

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from exchange.model.decimals import decimal_text
+from exchange.model.notation.decimals import decimal_text
 from exchange.scenario.decimals import decimals_of, normal, to_integer
 from exchange.scenario.faults import StatementFault
 

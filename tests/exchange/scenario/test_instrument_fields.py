@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.band import NO_BAND
 from exchange.model.enums import AssetClass, StpMode
+from exchange.model.market.band import NO_BAND
 from exchange.model.units import PRICE_SCALE, QTY_MAX
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import changed_instrument, new_instrument

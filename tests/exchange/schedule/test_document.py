@@ -8,7 +8,7 @@ import pytest
 
 from exchange.model.enums import AssetClass, Phase
 from exchange.model.layout import LIST_MAX
-from exchange.model.trading_rules import MINUTE_NS, ScheduleStep
+from exchange.model.market.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.schedule.document import JSON, TOML, document_of, read_document, write_document
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import parse_moment

@@ -13,11 +13,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.engine.port import Engine
-from exchange.model.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
 from exchange.model.command import CloseSession
 from exchange.model.enums import BreakerScope, Phase
 from exchange.model.event import PhaseChanged, TradingDayChanged
-from exchange.model.trading_rules import MINUTE_NS, DayEnd, default_rules
+from exchange.model.market.auction_command import SetDayEnds, SetIndex, SetSchedule, SetTradingRules
+from exchange.model.market.trading_rules import MINUTE_NS, DayEnd, default_rules
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import parse_moment, show_moment
 from exchange.schedule.sessions import CalendarSessions, read_sessions

@@ -20,11 +20,11 @@ from exchange.errors import (
     NotServing,
     Overloaded,
 )
-from exchange.model.batch import Outcome
-from exchange.model.codec import BatchStatus, encode_batch, encode_command
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import Command, CreateMember, NewOrder
 from exchange.model.enums import TimeInForce
 from exchange.model.event import AdminAccepted, Expired
+from exchange.model.wire.codec import BatchStatus, encode_batch, encode_command
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.committer import Committer, Handover
 from exchange.sequencer.ports import LogView

@@ -11,7 +11,7 @@ import pytest
 
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import NotLeader, OutcomeUnknown
-from exchange.model.codec import decode_entry_head
+from exchange.model.wire.codec import decode_entry_head
 from replication import log_view
 from storage.memory import MemoryJournal
 from tests.exchange.sequencer.test_committer import Rig, member

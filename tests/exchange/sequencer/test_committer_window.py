@@ -10,9 +10,9 @@ import pytest
 
 from exchange.engine.build import build_engine
 from exchange.errors import ExchangeError, NotLeader, NotServing, OutcomeUnknown
-from exchange.model.batch import Outcome
-from exchange.model.codec import decode_entry_head, encode_command, encode_entry
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import CreateMember, EpochStarted
+from exchange.model.wire.codec import decode_entry_head, encode_command, encode_entry
 from exchange.sequencer import applier, committer, writer
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.committer import Committer, Handover

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
-from exchange.model.codec import encode_command
 from exchange.model.command import CancelOrder, MassCancel
+from exchange.model.wire.codec import encode_command
 from exchange.sequencer.delay_line import DelayLine, Fairness
 from exchange.sequencer.sequencer import Bounds, Sequencer
 from exchange.sequencer.submission import Submission

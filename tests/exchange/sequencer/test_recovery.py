@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.errors import InvariantViolation
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_entry
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import encode_entry
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.memory import MemoryJournal
 from tests.recorder import Recorder, buy, cancel, sell

@@ -11,16 +11,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.errors import ClientFault, ExchangeError, Overloaded
-from exchange.model.batch import Outcome
-from exchange.model.codec import (
+from exchange.model.batches.batch import Outcome
+from exchange.model.command import CancelOrder, EpochStarted
+from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.model.wire.codec import (
     ENTRY_BYTES_MAX,
     ENTRY_COMMANDS_MAX,
     command_records,
     decode_entry_head,
     encode_command,
 )
-from exchange.model.command import CancelOrder, EpochStarted
-from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.sequencer.sequencer import Bounds, Draft, Sequencer
 from exchange.sequencer.submission import Submission
 

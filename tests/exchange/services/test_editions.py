@@ -8,7 +8,7 @@ import pytest
 
 from exchange.config.node_config import NodeConfig, OuchConfig, check_config
 from exchange.errors import OperatorFault
-from exchange.model.editions import DEFAULTS, default_of, parse_edition
+from exchange.model.venue.editions import DEFAULTS, default_of, parse_edition
 from exchange.node.market.active_rules import ActiveRules
 from exchange.rpc.catalogue import request_for
 from exchange.services.runtime.definition import load_service
@@ -205,7 +205,7 @@ async def test_every_shard_follows(tmp_path):
         assert await edition_of(v.admin.pinned("s2")) == ("0.4", True)
 
 
-@pytest.mark.parametrize("module", ["node.market.host", "services.runtime.runner"])
+@pytest.mark.parametrize("module", ["node.market.host", "services.runtime.hosting.runner"])
 async def test_a_change_is_refused_while_an_older_release_runs(tmp_path, monkeypatch, module):
     monkeypatch.setattr(f"exchange.{module}.__version__", "0.3.0")
     async with venue(tmp_path, "marketdata", edition=None) as v:

@@ -16,7 +16,7 @@ from exchange.api.v1.common_pb2 import (
     RejectReason,
 )
 from exchange.client import new_order
-from exchange.model.identity import session_scope
+from exchange.model.orders.identity import session_scope
 from exchange.services.audit.heads import KeyList, NotAuthentic
 from exchange.services.audit.proofs import verify
 from tests.service_rig import refusal, venue

@@ -15,11 +15,11 @@ from msgspec.structs import replace
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.engine.build import build_engine
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CancelOrder, CreateInstrument, CreateMember, OpenSession
 from exchange.model.enums import OrderFlag, Side, StpMode
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.heads import NotAuthentic
@@ -29,8 +29,8 @@ from exchange.services.orders import fold as order_fold
 from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.lost import Tail
 from exchange.services.orders.schema import ALIASES, NAMES, ORDERS, REVISIONS, RUNS, TABLES, TRADES
+from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
-from exchange.services.runtime.local_cache import LocalCache
 from exchange.services.runtime.native import FOLD
 from exchange.services.surveillance.detection import monitor
 from exchange.services.surveillance.thresholds import Thresholds

@@ -16,7 +16,7 @@ from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
 from exchange.client import kill_target
 from exchange.errors import OperatorFault
-from exchange.services.runtime import cluster_link
+from exchange.services.runtime.link import cluster_link
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.clearing.rig import Desk, lines
 from tests.exchange.services.fix.rig import Trader

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from types import SimpleNamespace
 
-from exchange.services.runtime import process
+from exchange.services.runtime.hosting import process
 
 
 async def test_a_stop_that_hangs_is_named_and_ends_the_process(monkeypatch, caplog):

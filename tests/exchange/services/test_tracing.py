@@ -99,6 +99,7 @@ def test_an_unprotected_or_malformed_endpoint_is_refused(url):
 
 @pytest.mark.slow
 def test_the_sdk_is_not_loaded_unless_tracing_is_on():
-    modules = "exchange.node.composition, exchange.services.runtime.host, exchange.services.web.app"
+    modules = "exchange.node.composition, exchange.services.runtime.hosting.host"
+    modules += ", exchange.services.web.app"
     code = f"import sys, {modules}; print([m for m in sys.modules if 'opentelemetry' in m])"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "[]\n"

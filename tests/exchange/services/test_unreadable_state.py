@@ -11,13 +11,13 @@ import pyarrow.parquet as pq
 import pytest
 
 from cli.local.shard_files import lay_out_shards, read_layout
-from exchange.feeds.records import Record, UnreadableRecord
-from exchange.model.stored_format import Unreadable
+from exchange.feeds.refdata.records import Record, UnreadableRecord
+from exchange.model.versions.stored_format import Unreadable
 from exchange.node.backup.service_files import read_tree
 from exchange.services.audit.keyring import Keyring
 from exchange.services.runtime import Position, Service
+from exchange.services.runtime.folding.local_cache import open_cache
 from exchange.services.runtime.history.tables import from_parquet, to_parquet
-from exchange.services.runtime.local_cache import open_cache
 from exchange.services.surveillance.cases import Case
 from tests.service_rig import venue
 from tests.waiting import eventually

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model import event_scan
+from exchange.model.batches import event_scan
 from exchange.sim import Market, native
 
 

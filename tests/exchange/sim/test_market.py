@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from exchange.model.dark import DarkRules, SetDarkRules
+from exchange.model.market.dark import DarkRules, SetDarkRules
 from exchange.sim import Market, native
 
 

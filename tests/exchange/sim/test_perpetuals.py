@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 
 from exchange.backtest import Backtest, Strategy
-from exchange.model.perpetual import SLICE_PAYMENTS
+from exchange.model.money.perpetual import SLICE_PAYMENTS
 
 TIERS = [(1_000_000, 20, "0.02")]
 

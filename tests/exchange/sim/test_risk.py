@@ -6,7 +6,7 @@ from decimal import Decimal
 
 import pytest
 
-from exchange.model.instrument import OptionTerms
+from exchange.model.market.instrument import OptionTerms
 from exchange.sim import Market
 
 

@@ -25,7 +25,7 @@ from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE
 from exchange.fix.codec import FIX44, SOH, to_wire
 from exchange.fix.codec import frame as frame_fix
-from exchange.model.codec import ENTRY_HEAD_SIZE, decode_entry_head
+from exchange.model.wire.codec import ENTRY_HEAD_SIZE, decode_entry_head
 from tests.golden.golden_file import read_log
 
 HERE = Path(__file__).parent

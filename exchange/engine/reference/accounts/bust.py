@@ -28,12 +28,12 @@ from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import OrdStatus
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk_command import BustTrade, CorrectTrade
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.rules_version import RULES_10
-from exchange.model.trade_record import TradeRecord
 from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 
 def _judge_bust(state: State, command: BustTrade) -> Verdict:

@@ -28,13 +28,13 @@ from exchange.engine.reference.risk.valuation import (
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
-from exchange.model.instrument import is_currency
+from exchange.model.market.instrument import is_currency
+from exchange.model.money.risk import POSITION_MAX, AccountLimits, AccountType, CashDirection
+from exchange.model.money.risk_command import AdjustCash, AdjustPosition
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, AccountLimits, AccountType, CashDirection
-from exchange.model.risk_command import AdjustCash, AdjustPosition
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted
-from exchange.model.rules_version import RULES_10
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX, QTY_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 
 def book_cash(

@@ -18,15 +18,15 @@ from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
-from exchange.model.corporate_action import ApplyExDate, LastPriceAdjusted, SplitInstrument
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Side, TimeInForce, TrailUnit
 from exchange.model.event import Restated, TermsChanged
-from exchange.model.instrument import Instrument
+from exchange.model.market.corporate_action import ApplyExDate, LastPriceAdjusted, SplitInstrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import POSITION_MAX
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import NO_TERMS, OrderTerms
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 _NEVER_ADJUSTED = (OrderFlag.DARK_BOOK | OrderFlag.QUOTE).value
 _PLAIN_ONLY = (OrderFlag.ALL_OR_NONE | OrderFlag.REDUCE_ONLY).value

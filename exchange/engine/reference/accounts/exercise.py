@@ -24,11 +24,11 @@ from exchange.engine.reference.risk.valuation import (
     uncovered,
 )
 from exchange.engine.reference.state import Listing, State
-from exchange.model.corporate_action import ExerciseOption, OptionExercised
 from exchange.model.enums import ExerciseStyle
+from exchange.model.market.corporate_action import ExerciseOption, OptionExercised
+from exchange.model.money.risk import POSITION_MAX, AccountLimits, AccountType
+from exchange.model.money.transfer import TransferLeg
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, AccountLimits, AccountType
-from exchange.model.transfer import TransferLeg
 from exchange.model.units import NS_PER_S, PRICE_MAX
 
 LAST_DAY_NS = 24 * 3_600 * NS_PER_S

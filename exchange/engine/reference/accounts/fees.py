@@ -14,11 +14,11 @@ Fees per unit and per order come on top, but except for a future no fee exceeds 
 from __future__ import annotations
 
 from exchange.engine.reference.risk.risk_books import RiskBooks
-from exchange.model.currencies import MINOR_DECIMALS
 from exchange.model.enums import AssetClass, Side
-from exchange.model.instrument import Instrument
-from exchange.model.risk import FEE_SCALE, FIXED_FEE_DECIMALS, FeeSchedule
-from exchange.model.trade_record import FIRST_OF_BUY, FIRST_OF_SELL, TradeRecord
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import FEE_SCALE, FIXED_FEE_DECIMALS, FeeSchedule
+from exchange.model.notation.currencies import MINOR_DECIMALS
+from exchange.model.orders.trade_record import FIRST_OF_BUY, FIRST_OF_SELL, TradeRecord
 from exchange.model.units import CASH_DECIMALS
 
 _BUY = Side.BUY.value

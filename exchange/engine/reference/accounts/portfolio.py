@@ -38,7 +38,7 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
-from exchange.model.risk import BASIS_POINTS, AccountLimits, AccountType
+from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 
 _NO_HOLDING = Holding()
 

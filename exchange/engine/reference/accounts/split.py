@@ -39,20 +39,20 @@ from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.valuation import open_quantities
 from exchange.engine.reference.state import Listing, State
-from exchange.model.corporate_action import (
+from exchange.model.enums import AssetClass, CancelReason, Phase
+from exchange.model.event import InstrumentChanged
+from exchange.model.market.corporate_action import (
     InstrumentSplit,
     PositionLimitAdjusted,
     SplitInstrument,
     is_ratio,
 )
-from exchange.model.enums import AssetClass, CancelReason, Phase
-from exchange.model.event import InstrumentChanged
-from exchange.model.margin import MARGIN_AMOUNT_MAX, MarginTermsChanged
+from exchange.model.money.margin import MARGIN_AMOUNT_MAX, MarginTermsChanged
+from exchange.model.money.risk import POSITION_MAX, RiskReference
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, RiskReferenceChanged
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, RiskReference
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted, RiskReferenceChanged
-from exchange.model.rules_version import RULES_10
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 _SPLIT = frozenset({AssetClass.EQUITY.value, AssetClass.CRYPTO.value})
 

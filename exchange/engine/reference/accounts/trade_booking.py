@@ -22,12 +22,12 @@ from exchange.engine.reference.risk.runaway_counters import count_execution
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
-from exchange.model.dark import is_dark
 from exchange.model.enums import AssetClass
 from exchange.model.event import Trade
-from exchange.model.risk_event import PositionAdjusted, TradeFees, VariationSettled
-from exchange.model.rules_version import RULES_9
-from exchange.model.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL, TradeRecord
+from exchange.model.market.dark import is_dark
+from exchange.model.money.risk_event import PositionAdjusted, TradeFees, VariationSettled
+from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL, TradeRecord
+from exchange.model.versions.rules_version import RULES_9
 
 _FUTURE = AssetClass.FUTURE.value
 

@@ -15,11 +15,10 @@ from exchange.engine.reference.risk.order_holds import held_order, held_order_id
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason
-from exchange.model.instrument import CURRENCY_PATTERN
-from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX
-from exchange.model.risk_event import PositionAdjusted, VariationSettled
-from exchange.model.transfer import (
+from exchange.model.market.instrument import CURRENCY_PATTERN
+from exchange.model.money.risk import POSITION_MAX
+from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
+from exchange.model.money.transfer import (
     LEGS_MAX,
     OBLIGATIONS_MAX,
     OUTSIDE,
@@ -32,6 +31,7 @@ from exchange.model.transfer import (
     WithdrawalHold,
     WithdrawalHoldChanged,
 )
+from exchange.model.reject import RejectReason as R
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX
 
 

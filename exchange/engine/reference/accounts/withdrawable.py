@@ -10,7 +10,7 @@ from exchange.engine.reference.risk.valuation import (
     appraise,
 )
 from exchange.engine.reference.state import State
-from exchange.model.risk import AccountLimits, AccountType
+from exchange.model.money.risk import AccountLimits, AccountType
 
 
 def free_cash(state: State, account_id: int, currency: str) -> int:

@@ -38,8 +38,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.engine.reference.auctions.auction_curve import AuctionCurve
-from exchange.model.band import NO_BAND, Band
 from exchange.model.enums import Side
+from exchange.model.market.band import NO_BAND, Band
 from exchange.model.units import PRICE_MAX
 
 _BUY = Side.BUY.value

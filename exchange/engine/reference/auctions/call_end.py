@@ -31,8 +31,8 @@ from exchange.engine.reference.control.phase_table import AFTER_CALL, CALL_PHASE
 from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import AuctionExtended, ClosingPrice
 from exchange.model.enums import ClosingPriceSource, Phase
+from exchange.model.market.auction_event import AuctionExtended, ClosingPrice
 
 _BEFORE_OPENING = frozenset({Phase.PRE_OPEN.value, Phase.OPENING_AUCTION.value})
 

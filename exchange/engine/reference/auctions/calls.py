@@ -23,9 +23,9 @@ from exchange.engine.reference.control.timers import TimerKind, drawn_after, lat
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import AuctionExtended, Indicative
 from exchange.model.enums import Phase
-from exchange.model.rules_version import RULES_9, RULES_10
+from exchange.model.market.auction_event import AuctionExtended, Indicative
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 
 def begin_call(

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.state import Listing, State, is_parked
-from exchange.model.dark import is_dark
 from exchange.model.enums import OrderFlag, Side
+from exchange.model.market.dark import is_dark
 
 _SELL = Side.SELL.value
 _REDUCE_ONLY = OrderFlag.REDUCE_ONLY.value

@@ -37,10 +37,10 @@ from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.state import Listing, State, is_parked
-from exchange.model.auction_event import Uncrossed
-from exchange.model.dark import is_dark
 from exchange.model.enums import CancelReason, OrdType, Phase, Side, StpMode, TimeInForce
 from exchange.model.event import Restated
+from exchange.model.market.auction_event import Uncrossed
+from exchange.model.market.dark import is_dark
 
 _BUY = Side.BUY.value
 _CONTINUOUS = Phase.CONTINUOUS.value

@@ -27,8 +27,8 @@ from exchange.engine.reference.book.self_trade import is_prevented, passes_own
 from exchange.engine.reference.control.bands import dynamic_band
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.state import Listing, State
-from exchange.model.band import Band
 from exchange.model.enums import OrderFlag, Side
+from exchange.model.market.band import Band
 
 MET_MAX = 1_000
 """Against so many orders at most something executes whole (R4.3)."""

@@ -16,9 +16,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stops import take_back_print
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
-from exchange.model.dark import is_dark
 from exchange.model.enums import Phase
-from exchange.model.trade_record import DARK_TRADE, TradeRecord
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.trade_record import DARK_TRADE, TradeRecord
 
 _CLOSED = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
 

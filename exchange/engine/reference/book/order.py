@@ -13,7 +13,7 @@ from exchange.errors import InvariantViolation
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, OrdStatus, OrdType, PegType, Side
 from exchange.model.event import OrderState
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 
 _PARTIALLY_FILLED = OrdStatus.PARTIALLY_FILLED.value
 _FILLED = OrdStatus.FILLED.value

@@ -9,7 +9,7 @@ from exchange.engine.reference.book.trade import Print, execute
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import OrderFlag, Phase, Side, TimeInForce
-from exchange.model.risk import BASIS_POINTS
+from exchange.model.money.risk import BASIS_POINTS
 
 
 def note_top_order(listing: Listing, order: Order) -> None:

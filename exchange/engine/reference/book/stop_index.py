@@ -14,7 +14,7 @@ from sortedcontainers import SortedList
 
 from exchange.engine.reference.book.order import Order
 from exchange.model.enums import OrderFlag, OrdType, Side, TrailUnit
-from exchange.model.order_limits import WHOLE_BP
+from exchange.model.orders.order_limits import WHOLE_BP
 
 _BUY = Side.BUY.value
 _BASIS_POINTS = TrailUnit.BASIS_POINTS.value

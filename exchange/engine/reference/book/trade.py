@@ -18,10 +18,10 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.state import Listing, State
-from exchange.model.dark import is_dark
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus
 from exchange.model.event import Restated
-from exchange.model.rules_version import RULES_10
+from exchange.model.market.dark import is_dark
+from exchange.model.versions.rules_version import RULES_10
 
 NO_AGGRESSOR = 0
 """`Trade.aggressor` where nobody comes in and all orders are there: in an auction, and between

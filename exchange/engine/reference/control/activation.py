@@ -8,7 +8,7 @@ from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason
-from exchange.model.rules_version import (
+from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_9,
     RULES_10,

@@ -15,9 +15,9 @@ from exchange.engine.reference.control.session_state import SessionState
 from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import VolatilityInterrupted
-from exchange.model.band import NO_BAND, Band, band_around
 from exchange.model.enums import Phase
+from exchange.model.market.auction_event import VolatilityInterrupted
+from exchange.model.market.band import NO_BAND, Band, band_around
 
 
 def dynamic_reference(state: State, listing: Listing) -> int:

@@ -19,11 +19,11 @@ from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import BreakerTripped
 from exchange.model.enums import BreakerScope, HaltScope, InstrumentStatus, Phase
-from exchange.model.rules_version import RULES_9
-from exchange.model.trading_rules import BREAKER_LEVELS
+from exchange.model.market.auction_event import BreakerTripped
+from exchange.model.market.trading_rules import BREAKER_LEVELS
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import RULES_9
 
 _NONE = BreakerScope.NONE.value
 BREAK_MAX_NS = 4 * 3_600 * NS_PER_S

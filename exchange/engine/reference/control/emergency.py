@@ -22,12 +22,12 @@ from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.state import State
-from exchange.model.auction_event import ScheduleChanged
 from exchange.model.enums import CancelReason, InstrumentStatus, KillScope, Phase
 from exchange.model.event import KillSwitchChanged, SessionChanged
+from exchange.model.market.auction_event import ScheduleChanged
+from exchange.model.money.risk_command import EmergencyClose
+from exchange.model.money.risk_event import EmergencyClosed
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk_command import EmergencyClose
-from exchange.model.risk_event import EmergencyClosed
 
 _MARKET = (KillScope.MARKET.value, 0)
 

@@ -10,9 +10,9 @@ from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.retirement.retire import TRADES_PER_EVENT, retire_trades
 from exchange.engine.reference.state import State
 from exchange.model.event import CommandIgnored
-from exchange.model.histories import NAMESPACE, Fork, HistoryStarted, StartHistory, next_base
-from exchange.model.record_store import ANY_VERSION, PutRecord
-from exchange.model.shard_transfer import ID_BITS
+from exchange.model.store.histories import NAMESPACE, Fork, HistoryStarted, StartHistory, next_base
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.shard_transfer import ID_BITS
 
 
 def start_history(state: State, out: Emitter, command: StartHistory, before_ns: int) -> None:

@@ -14,11 +14,11 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel, expire
 from exchange.engine.reference.risk.sweep import expire_supplied
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import ScheduleChanged
 from exchange.model.enums import AssetClass, CancelReason, OrderFlag, PegType, Phase, TrailUnit
-from exchange.model.instrument import Instrument
-from exchange.model.risk_event import PositionAdjusted
-from exchange.model.rules_version import RULES_10
+from exchange.model.market.auction_event import ScheduleChanged
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import PositionAdjusted
+from exchange.model.versions.rules_version import RULES_10
 
 
 def terms_fault(state: State, instrument: Instrument, former: Instrument | None) -> str:

@@ -12,7 +12,12 @@ from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import State
 from exchange.model.enums import Allocation, Phase
-from exchange.model.matching_rules import IpoChanged, MatchingRulesChanged, SetIpo, SetMatchingRules
+from exchange.model.market.matching_rules import (
+    IpoChanged,
+    MatchingRulesChanged,
+    SetIpo,
+    SetMatchingRules,
+)
 from exchange.model.reject import RejectReason as R
 
 _BEFORE_TRADING = frozenset({Phase.CLOSED, Phase.PRE_OPEN, Phase.OPENING_AUCTION})

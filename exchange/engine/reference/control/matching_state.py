@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from exchange.model.enums import Side
-from exchange.model.matching_rules import MatchingRules, PriceBandChanged
+from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
 
 
 class TopOrder(msgspec.Struct, gc=False):

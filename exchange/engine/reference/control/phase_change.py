@@ -18,8 +18,8 @@ from exchange.engine.reference.risk.marks import keep_quote
 from exchange.engine.reference.state import Listing, State, is_in_closing_call
 from exchange.model.enums import Phase, TimeInForce
 from exchange.model.event import PhaseChanged
-from exchange.model.rules_version import RULES_9
-from exchange.model.trading_rules import BREAKER_LEVELS
+from exchange.model.market.trading_rules import BREAKER_LEVELS
+from exchange.model.versions.rules_version import RULES_9
 
 BY_ENGINE = ""
 """Operator of a phase change that nobody asked for: bands, breaker, the end of a timed call."""

@@ -9,11 +9,11 @@ from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_event import VolatilityInterrupted
 from exchange.model.enums import CancelReason, Phase, Side
 from exchange.model.event import Restated
-from exchange.model.matching_rules import LIMIT_STATE_NS, LIMIT_WINDOW_NS, PriceBandChanged
-from exchange.model.risk import BASIS_POINTS
+from exchange.model.market.auction_event import VolatilityInterrupted
+from exchange.model.market.matching_rules import LIMIT_STATE_NS, LIMIT_WINDOW_NS, PriceBandChanged
+from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.units import NS_PER_S, PRICE_MAX
 
 REFERENCE_HOLD_NS = 30 * NS_PER_S

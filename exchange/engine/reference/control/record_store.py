@@ -13,8 +13,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected
-from exchange.model.instrument import NAME_PATTERN
-from exchange.model.record_store import (
+from exchange.model.market.instrument import NAME_PATTERN
+from exchange.model.reject import RejectReason as R
+from exchange.model.store.record_store import (
     ANY_VERSION,
     RECORD_BYTES_MAX,
     RECORDS_MAX,
@@ -23,7 +24,6 @@ from exchange.model.record_store import (
     RecordChanged,
     StoredRecord,
 )
-from exchange.model.reject import RejectReason as R
 
 
 def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -> None:

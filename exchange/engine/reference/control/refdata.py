@@ -56,9 +56,7 @@ from exchange.model.enums import (
     is_number_of,
 )
 from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
-from exchange.model.identifiers import is_lei
-from exchange.model.identity import MAKE_INDEPENDENT, MAKE_SHARED
-from exchange.model.instrument import (
+from exchange.model.market.instrument import (
     ALL_FIELDS,
     BASIC_FIELDS,
     NAME_PATTERN,
@@ -68,10 +66,12 @@ from exchange.model.instrument import (
     mask_of,
     masked,
 )
+from exchange.model.money.risk import AccountLimits, AccountType
+from exchange.model.money.risk_event import AccountLimitsChanged
+from exchange.model.notation.identifiers import is_lei
+from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import AccountLimits, AccountType
-from exchange.model.risk_event import AccountLimitsChanged
-from exchange.model.rules_version import RULES_9, RULES_10
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 _REFERENCE_PRICE = mask_of(["reference_price"])
 _SYMBOL = mask_of(["symbol"])

@@ -12,9 +12,9 @@ from exchange.engine.reference.control.breaker import watch_decline
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import State
-from exchange.model.auction_command import SetIndex, SetTradingRules
-from exchange.model.auction_event import IndexChanged, TradingRulesChanged
 from exchange.model.enums import BreakerScope
+from exchange.model.market.auction_command import SetIndex, SetTradingRules
+from exchange.model.market.auction_event import IndexChanged, TradingRulesChanged
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import PRICE_MAX
 

@@ -29,10 +29,10 @@ from exchange.engine.reference.control.scope import in_scope, refuse_listing, re
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.auction_command import SetDayEnds, SetSchedule
-from exchange.model.auction_event import DayEndsChanged, ScheduleChanged
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.trading_rules import ScheduleStep
+from exchange.model.market.auction_command import SetDayEnds, SetSchedule
+from exchange.model.market.auction_event import DayEndsChanged, ScheduleChanged
+from exchange.model.market.trading_rules import ScheduleStep
 
 _ENDS = frozenset({Phase.CLOSED.value, Phase.POST_CLOSE.value})
 

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from exchange.engine.reference.control.admin import Verdict, refuse
 from exchange.engine.reference.control.phase_table import AFTER_CALL, TRANSITIONS
 from exchange.model.enums import Phase
+from exchange.model.market.trading_rules import CALL_MAX_NS, ScheduleStep
 from exchange.model.reject import RejectReason as R
-from exchange.model.trading_rules import CALL_MAX_NS, ScheduleStep
 from exchange.model.units import TIMESTAMP_MAX_NS
 
 _NEVER_SCHEDULED = frozenset({Phase.HALTED.value, Phase.VOLATILITY_AUCTION.value})

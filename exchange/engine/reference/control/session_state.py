@@ -7,7 +7,7 @@ from collections import deque
 from exchange.engine.reference.auctions.auction import Uncross
 from exchange.engine.reference.book.late_trades import LateMinute
 from exchange.model.enums import HaltScope
-from exchange.model.trading_rules import ScheduleStep, TradingRules, default_rules
+from exchange.model.market.trading_rules import ScheduleStep, TradingRules, default_rules
 
 NOTHING_INDICATED = Uncross()
 

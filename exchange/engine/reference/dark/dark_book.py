@@ -19,8 +19,8 @@ from itertools import accumulate
 from sortedcontainers import SortedList
 
 from exchange.engine.reference.book.order import Order
-from exchange.model.dark import DarkRules, default_dark_rules
 from exchange.model.enums import Side
+from exchange.model.market.dark import DarkRules, default_dark_rules
 from exchange.model.units import PRICE_MAX
 
 _BUY = Side.BUY.value

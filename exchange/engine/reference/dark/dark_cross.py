@@ -30,7 +30,7 @@ from exchange.engine.reference.dark.dark_book import DarkBook, least_qty
 from exchange.engine.reference.dark.dark_price import midpoint
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
-from exchange.model.dark import DarkCrossed
+from exchange.model.market.dark import DarkCrossed
 
 OWN_PASSED_MAX: Final = 100
 

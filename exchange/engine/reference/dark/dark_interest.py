@@ -11,8 +11,8 @@ from __future__ import annotations
 from exchange.engine.reference.dark.dark_book import EITHER_SIDE, DarkBook
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import State
-from exchange.model.dark import DarkIndication
 from exchange.model.enums import Side
+from exchange.model.market.dark import DarkIndication
 
 _SIDES = (EITHER_SIDE, Side.BUY.value, Side.SELL.value)
 

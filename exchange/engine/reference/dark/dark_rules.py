@@ -14,8 +14,8 @@ from exchange.engine.reference.dark.dark_agenda import begin_crossings
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.state import State
-from exchange.model.dark import DarkRulesChanged, SetDarkRules
 from exchange.model.enums import CancelReason
+from exchange.model.market.dark import DarkRulesChanged, SetDarkRules
 from exchange.model.reject import RejectReason as R
 
 

@@ -19,8 +19,8 @@ from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, Phase
 from exchange.model.event import Restated
-from exchange.model.rules_version import RULES_10
 from exchange.model.units import QTY_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 
 def suspend_exit(state: State, order: Order) -> None:

@@ -22,9 +22,9 @@ from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, ReplaceOrder
 from exchange.model.enums import CancelReason, OrderFlag, Side, is_number_of
 from exchange.model.event import CancelRejected, EventKind, MassCanceled
-from exchange.model.identity import AMBIGUOUS
+from exchange.model.orders.identity import AMBIGUOUS
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10
 
 
 def _named_id(state: State, command: CancelOrder | ReplaceOrder) -> int:

@@ -19,7 +19,7 @@ The limit keeps one account from slowing everyone down.
 from __future__ import annotations
 
 from exchange.model.enums import OrderFlag, OrdType
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
 
 _PLAIN_TYPES = frozenset({OrdType.LIMIT.value, OrdType.MARKET.value, OrdType.MARKET_TO_LIMIT.value})
 _FLAGS = OrderFlag.ALL_OR_NONE.value | OrderFlag.REDUCE_ONLY.value | OrderFlag.QUOTE.value

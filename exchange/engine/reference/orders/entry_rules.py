@@ -11,11 +11,11 @@ from exchange.engine.reference.risk.valuation import held_qty, open_quantities
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, OrdType, ShortSaleRule, Side, TimeInForce
+from exchange.model.money.risk import POSITION_MAX
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import OrderTerms
 from exchange.model.units import QTY_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 _SHORT = OrderFlag.SHORT_SELL.value | OrderFlag.SHORT_EXEMPT.value
 _CAPACITIES = int(OrderFlag.AGENCY | OrderFlag.PRINCIPAL | OrderFlag.RISKLESS_PRINCIPAL)

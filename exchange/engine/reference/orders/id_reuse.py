@@ -13,10 +13,10 @@ from exchange.engine.reference.state import State
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrdStatus, OrdType, TimeInForce
 from exchange.model.event import EventKind
-from exchange.model.identity import REUSE_ID
-from exchange.model.records import COMMAND_KIND, COMMANDS
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.identity import REUSE_ID
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import NS_PER_S
+from exchange.model.wire.records import COMMAND_KIND, COMMANDS
 
 _IMMEDIATE = (TimeInForce.IOC, TimeInForce.FOK)
 

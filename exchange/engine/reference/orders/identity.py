@@ -11,8 +11,8 @@ from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
 from exchange.model.event import EventKind
-from exchange.model.identity import AMBIGUOUS, former_id_key, id_key
-from exchange.model.rules_version import RULES_10
+from exchange.model.orders.identity import AMBIGUOUS, former_id_key, id_key
+from exchange.model.versions.rules_version import RULES_10
 
 Named = TypeVar("Named", NewOrder, CancelOrder, ReplaceOrder, MassCancel)
 

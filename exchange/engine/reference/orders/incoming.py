@@ -40,9 +40,9 @@ from exchange.engine.reference.orders.pegs import enter_peg
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.perpetuals.order_checks import admit_incoming
 from exchange.engine.reference.state import Listing, State
-from exchange.model.dark import is_dark
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.event import Restated
+from exchange.model.market.dark import is_dark
 from exchange.model.units import PRICE_MAX
 
 _BUY = Side.BUY.value

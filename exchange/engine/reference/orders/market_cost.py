@@ -15,12 +15,12 @@ from exchange.engine.reference.risk.price_protection import Reach, reach_at_rele
 from exchange.engine.reference.risk.valuation import held_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
-from exchange.model.dark import is_dark
 from exchange.model.enums import OrdType, Phase, Side, TimeInForce, is_number_of
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.terms import OrderTerms
 from exchange.model.units import NOTIONAL_MAX
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 LEVELS_MAX = 1_000
 _LACKS_FUNDS = frozenset({R.INSUFFICIENT_CASH, R.INSUFFICIENT_MARGIN, R.CREDIT_LIMIT_EXCEEDED})

@@ -34,10 +34,10 @@ from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrderFlag, OrdStatus, Side
 from exchange.model.event import Accepted, Canceled, EventKind, Rejected, TermsChanged
-from exchange.model.identity import REUSE_ID
+from exchange.model.orders.identity import REUSE_ID
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.versions.rules_version import RULES_10
 
 _NEW = OrdStatus.NEW.value
 _QUOTE = OrderFlag.QUOTE.value

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.engine.reference.book.order import IdKey
-from exchange.model.identity import EARLIER_IDS_MAX
+from exchange.model.orders.identity import EARLIER_IDS_MAX
 
 
 class OrderNames:

@@ -7,7 +7,7 @@ import msgspec
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.timers import later
 from exchange.model.enums import Side
-from exchange.model.quote_protection import QuoteProtection
+from exchange.model.orders.quote_protection import QuoteProtection
 
 
 class QuoteGuard(msgspec.Struct, gc=False):

@@ -14,7 +14,7 @@ from exchange.engine.reference.state import State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, Side
 from exchange.model.event import Canceled
-from exchange.model.quote_protection import QuoteProtectionChanged, SetQuoteProtection
+from exchange.model.orders.quote_protection import QuoteProtectionChanged, SetQuoteProtection
 from exchange.model.reject import RejectReason as R
 
 

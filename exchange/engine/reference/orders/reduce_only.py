@@ -18,7 +18,7 @@ from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.event import Restated
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
 
 _REASON = CancelReason.REDUCE_ONLY_POSITION
 

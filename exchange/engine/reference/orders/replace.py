@@ -60,13 +60,13 @@ from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.rate import take_token
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import ReplaceOrder, ReplaceOrderWithTerms
-from exchange.model.dark import is_dark
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing
 from exchange.model.event import EventKind, Replaced, TermsChanged
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 _PEGGED = OrdType.PEGGED.value
 _REDUCE_ONLY = OrderFlag.REDUCE_ONLY.value

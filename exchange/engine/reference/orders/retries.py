@@ -13,8 +13,8 @@ from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, NewOrder, ReplaceOrder
 from exchange.model.enums import OrdStatus
 from exchange.model.event import EventKind, OrderState, Repeated
+from exchange.model.orders.retirement import RetiredRetry
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import RetiredRetry
 
 _NEVER_REMEMBERED = frozenset(
     {

@@ -47,9 +47,9 @@ from exchange.engine.reference.risk.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrdType, Phase, Side
 from exchange.model.event import Restated, TermsChanged, Triggered
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 STOPS = frozenset(
     {

@@ -24,7 +24,6 @@ from exchange.engine.reference.orders.stops import STOPS, TRAILING, first_stop_p
 from exchange.engine.reference.risk.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
-from exchange.model.dark import is_dark
 from exchange.model.enums import (
     OrderFlag,
     OrdType,
@@ -33,12 +32,13 @@ from exchange.model.enums import (
     TrailUnit,
     is_number_of,
 )
-from exchange.model.instrument import Instrument
-from exchange.model.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
+from exchange.model.market.dark import is_dark
+from exchange.model.market.instrument import Instrument
+from exchange.model.orders.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_10
-from exchange.model.terms import NO_TERMS, OrderTerms
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 
 STOPS_WITHOUT_LIMIT = frozenset(
     {OrdType.STOP.value, OrdType.TRAILING_STOP.value, OrdType.MARKET_IF_TOUCHED.value}

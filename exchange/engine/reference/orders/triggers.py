@@ -33,7 +33,7 @@ from exchange.engine.reference.risk.runaway import review_touched
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
-from exchange.model.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10
 
 _CONTINUOUS = Phase.CONTINUOUS.value
 

@@ -17,8 +17,8 @@ from exchange.engine.reference.risk.valuation import (
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.event import Restated
-from exchange.model.risk import AccountType
-from exchange.model.rules_version import RULES_10
+from exchange.model.money.risk import AccountType
+from exchange.model.versions.rules_version import RULES_10
 
 
 def shrink(state: State, out: Emitter, order: Order, qty: int, reason: CancelReason) -> None:

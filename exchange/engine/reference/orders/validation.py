@@ -37,7 +37,6 @@ from exchange.engine.reference.risk.pre_trade import (
 from exchange.engine.reference.risk.rate import is_rate_exceeded
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
-from exchange.model.dark import is_dark
 from exchange.model.enums import (
     InstrumentStatus,
     KillScope,
@@ -49,10 +48,11 @@ from exchange.model.enums import (
     TimeInForce,
     is_number_of,
 )
+from exchange.model.market.dark import is_dark
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.rules_version import RULES_8, RULES_9, RULES_10
-from exchange.model.terms import NO_TERMS, OrderTerms
 from exchange.model.units import PRICE_MAX, TIMESTAMP_MAX_NS, notional
+from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_10
 
 LEVEL_QTY_MAX = (1 << 63) - 1
 """Displayed quantity of one level at most: what an i64 of the log format holds."""

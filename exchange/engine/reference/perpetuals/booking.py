@@ -14,8 +14,8 @@ from exchange.engine.reference.perpetuals.insurance import close_pool
 from exchange.engine.reference.perpetuals.pools import available, initial_of, qty_of, worth_of
 from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.state import State
+from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason as R
-from exchange.model.trade_record import TradeRecord
 
 
 class Fill(NamedTuple):

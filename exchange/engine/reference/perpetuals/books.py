@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 from sortedcontainers import SortedSet
 
-from exchange.model.perpetual import MarginMode, PerpetualTerms
+from exchange.model.money.perpetual import MarginMode, PerpetualTerms
 
 
 class Contract(msgspec.Struct, gc=False):

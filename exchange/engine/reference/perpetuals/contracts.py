@@ -18,10 +18,10 @@ from exchange.engine.reference.perpetuals.review import review_holders
 from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.risk.sweep import expire_supplied
 from exchange.engine.reference.state import Listing, State
-from exchange.model.instrument import Instrument
-from exchange.model.perpetual import PERPETUALS_MAX, PerpetualChanged, SetPerpetual
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import PERPETUALS_MAX, PerpetualChanged, SetPerpetual
+from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk_event import PositionAdjusted, VariationSettled
 
 _UNFIT = "a perpetual is a future without expiry, price offset, margin terms or options"
 _FIXED = "a perpetual keeps its currency and units, has no expiry, and its lot can only be divided"

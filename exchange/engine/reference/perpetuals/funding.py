@@ -9,7 +9,7 @@ from exchange.engine.reference.perpetuals.insurance import payment
 from exchange.engine.reference.perpetuals.pools import funding_due, holders
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import State
-from exchange.model.perpetual import RATE_SCALE, SLICE_PAYMENTS, FundingFixed, PaymentCause
+from exchange.model.money.perpetual import RATE_SCALE, SLICE_PAYMENTS, FundingFixed, PaymentCause
 
 
 def within(value: int, bound: int) -> int:

@@ -8,8 +8,8 @@ from exchange.engine.reference.perpetuals.books import PoolId
 from exchange.engine.reference.perpetuals.pools import available, worth_of
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import Listing, State
-from exchange.model.perpetual import PaymentCause
-from exchange.model.risk_event import VariationSettled
+from exchange.model.money.perpetual import PaymentCause
+from exchange.model.money.risk_event import VariationSettled
 from exchange.model.units import CASH_SCALE
 
 

@@ -34,8 +34,8 @@ from exchange.engine.reference.perpetuals.review import review_pools
 from exchange.engine.reference.risk.forced_orders import Forced, accept_forced, forced_qty
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, Phase, Side
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.perpetual import RATE_SCALE, SLICE_GAP_NS, SLICE_STEPS, PaymentCause
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.perpetual import RATE_SCALE, SLICE_GAP_NS, SLICE_STEPS, PaymentCause
 from exchange.model.units import PRICE_MAX
 
 

@@ -24,7 +24,7 @@ from exchange.engine.reference.perpetuals.pools import (
 from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
-from exchange.model.perpetual import (
+from exchange.model.money.perpetual import (
     LeverageChanged,
     MarginMode,
     MarginMoved,

@@ -7,8 +7,8 @@ from itertools import islice
 from exchange.engine.reference.perpetuals.funding import towards_zero, within
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase, Side
-from exchange.model.margin import SuppliedMark
-from exchange.model.perpetual import IMPACT_LEVELS_MAX, RATE_MAX, RATE_SCALE
+from exchange.model.money.margin import SuppliedMark
+from exchange.model.money.perpetual import IMPACT_LEVELS_MAX, RATE_MAX, RATE_SCALE
 from exchange.model.units import PRICE_MAX
 
 

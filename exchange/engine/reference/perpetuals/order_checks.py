@@ -23,13 +23,13 @@ from exchange.engine.reference.perpetuals.pools import (
 from exchange.engine.reference.risk.shortfall import cash_text, needs_text
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce
 from exchange.model.event import Restated
-from exchange.model.perpetual import OPEN_ORDERS_MAX, RATE_SCALE
+from exchange.model.money.perpetual import OPEN_ORDERS_MAX, RATE_SCALE
+from exchange.model.money.risk import POSITION_MAX
+from exchange.model.notation.decimals import decimal_text
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX
-from exchange.model.terms import OrderTerms
 from exchange.model.units import PRICE_MAX
 
 STALE_DETAIL = "positions can only be reduced until the index price is current"

@@ -15,7 +15,7 @@ from exchange.engine.reference.perpetuals.pools import (
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
-from exchange.model.perpetual import RATE_SCALE
+from exchange.model.money.perpetual import RATE_SCALE
 
 
 def request_slice(state: State) -> None:

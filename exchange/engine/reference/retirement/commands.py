@@ -15,8 +15,7 @@ from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import Side, is_number_of
-from exchange.model.reject import RejectReason
-from exchange.model.retirement import (
+from exchange.model.orders.retirement import (
     HORIZON_S_MAX,
     RECENT_MAX,
     IdWindow,
@@ -25,7 +24,8 @@ from exchange.model.retirement import (
     RecallTrade,
     SetIdWindow,
 )
-from exchange.model.terms import NO_TERMS
+from exchange.model.orders.terms import NO_TERMS
+from exchange.model.reject import RejectReason
 
 
 def _judge_window(_state: State, command: SetIdWindow) -> Verdict:

@@ -19,13 +19,13 @@ from exchange.engine.reference.orders.idempotency import (
 )
 from exchange.engine.reference.state import State
 from exchange.engine.retirement_views import RetiredId, Usage
-from exchange.model.codec import COMMAND_NO_TIMER
 from exchange.model.enums import OrdStatus, TimeInForce
-from exchange.model.identity import id_key
-from exchange.model.retirement import TradesRetired
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.shard_transfer import ID_BITS, SESSION_BITS
+from exchange.model.orders.identity import id_key
+from exchange.model.orders.retirement import TradesRetired
+from exchange.model.store.shard_transfer import ID_BITS, SESSION_BITS
 from exchange.model.units import NS_PER_MS, NS_PER_S
+from exchange.model.versions.rules_version import RULES_9, RULES_10
+from exchange.model.wire.codec import COMMAND_NO_TIMER
 
 TRADES_PER_EVENT: Final = 64
 MANY_REQUESTS: Final = 100_000

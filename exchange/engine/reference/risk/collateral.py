@@ -23,8 +23,8 @@ from exchange.engine.reference.risk.valuation import (
 )
 from exchange.engine.reference.state import State
 from exchange.model.enums import OptionType
-from exchange.model.instrument import Instrument
-from exchange.model.risk import AccountLimits, AccountType
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 
 

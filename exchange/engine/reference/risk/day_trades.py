@@ -11,8 +11,8 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
-from exchange.model.rules_version import RULES_10
-from exchange.model.trade_record import TradeRecord
+from exchange.model.orders.trade_record import TradeRecord
+from exchange.model.versions.rules_version import RULES_10
 
 BUYER = 1
 SELLER = 2

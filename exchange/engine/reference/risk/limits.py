@@ -1,7 +1,7 @@
 """Setting limits, rates, fees and reference figures: the admin commands behind R8.
 
-Judging and keeping the records of `exchange.model.risk`. New limits judge new orders only; what is
-open or held stays, also where it is beyond them.
+Judging and keeping the records of `exchange.model.money.risk`. New limits judge new orders only;
+what is open or held stays, also where it is beyond them.
 """
 
 from __future__ import annotations
@@ -11,8 +11,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.rate import forget_buckets
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
-from exchange.model.reject import RejectReason as R
-from exchange.model.risk import (
+from exchange.model.money.risk import (
     DISPLAY_FLAGS,
     MARGIN_FLAGS,
     POSITION_MAX,
@@ -20,19 +19,20 @@ from exchange.model.risk import (
     AccountLimits,
     MemberLimits,
 )
-from exchange.model.risk_command import (
+from exchange.model.money.risk_command import (
     SetAccountLimits,
     SetFeeSchedule,
     SetMemberLimits,
     SetRiskReference,
 )
-from exchange.model.risk_event import (
+from exchange.model.money.risk_event import (
     AccountLimitsChanged,
     FeeScheduleChanged,
     MemberLimitsChanged,
     RiskReferenceChanged,
 )
-from exchange.model.rules_version import RULES_9, RULES_10
+from exchange.model.reject import RejectReason as R
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 
 def _judge_account(state: State, command: SetAccountLimits) -> Verdict:

@@ -30,8 +30,8 @@ from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.risk.valuation import held_qty, leg_of, supposing
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, Phase, Side
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.risk import BASIS_POINTS, POSITION_MAX
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.risk import BASIS_POINTS, POSITION_MAX
 
 BUFFER_BP = 1_000
 """By how much equity should exceed the maintenance margin afterwards."""

@@ -47,9 +47,9 @@ from exchange.model.enums import (
     Phase,
     Side,
 )
-from exchange.model.risk import AccountType, MarginCallStatus
-from exchange.model.risk_event import MarginCall, VariationSettled
-from exchange.model.rules_version import RULES_10
+from exchange.model.money.risk import AccountType, MarginCallStatus
+from exchange.model.money.risk_event import MarginCall, VariationSettled
+from exchange.model.versions.rules_version import RULES_10
 
 GRACE_NS = 3_600 * 1_000_000_000
 RETRY_NS = 60 * 1_000_000_000

@@ -13,7 +13,7 @@ from exchange.engine.reference.perpetuals.mark_price import take_index
 from exchange.engine.reference.perpetuals.review import note_outdated_orders, review_holders
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
-from exchange.model.margin import (
+from exchange.model.money.margin import (
     MARK_VALID_MAX_NS,
     ROWS_MAX,
     MarginTerms,

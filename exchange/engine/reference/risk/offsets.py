@@ -24,7 +24,7 @@ from exchange.engine.reference.risk.requirements import (
     own_margin,
 )
 from exchange.engine.reference.state import Listing, State
-from exchange.model.risk import POSITION_MAX, AccountFlag, AccountLimits
+from exchange.model.money.risk import POSITION_MAX, AccountFlag, AccountLimits
 from exchange.model.units import QTY_DECIMALS_MAX
 
 LegOf = Callable[[Listing], Leg]

@@ -7,8 +7,8 @@ import re
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.state import State
 from exchange.model.enums import Side
+from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import AccountLimits, AccountType
 
 FROZEN_DETAIL = "the account is frozen until its order at another venue is booked"
 _HOLD_NAME = re.compile(r"hold:([0-9]{1,18}):")

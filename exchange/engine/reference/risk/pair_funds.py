@@ -7,8 +7,8 @@ from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.valuation import Change, appraise, exposure_with, held_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
+from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import BASIS_POINTS, AccountLimits, AccountType
 
 
 def refuse_pair_funds(state: State, limits: AccountLimits, change: Change) -> int:

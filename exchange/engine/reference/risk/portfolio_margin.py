@@ -10,8 +10,8 @@ from exchange.engine.reference.risk.requirements import (
     sell_slippage,
     share,
 )
-from exchange.model.margin import SCENARIO_FIFTHS
-from exchange.model.risk import BASIS_POINTS
+from exchange.model.money.margin import SCENARIO_FIFTHS
+from exchange.model.money.risk import BASIS_POINTS
 
 INITIAL_BP = 11_000
 """Initial margin, of the greatest loss."""

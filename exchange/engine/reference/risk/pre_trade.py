@@ -48,11 +48,11 @@ from exchange.engine.reference.risk.valuation import (
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side
+from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.terms import OrderTerms
 from exchange.model.units import CASH_SCALE
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 DAY_TRADES_ALLOWED = 3
 DAY_TRADER_EQUITY_MIN = 25_000 * CASH_SCALE

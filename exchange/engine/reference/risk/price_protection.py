@@ -30,17 +30,17 @@ from typing import NamedTuple
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.risk.marks import anchor_of, closing_range, quoted_mark
 from exchange.engine.reference.state import Listing, State
-from exchange.model.band import NO_BAND
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrdType, Phase, Side
-from exchange.model.risk import (
+from exchange.model.market.band import NO_BAND
+from exchange.model.money.risk import (
     BASIS_POINTS,
     MARKET_COLLAR_BP,
     RETAIL_COLLAR_BP,
     AccountFlag,
     AccountLimits,
 )
-from exchange.model.terms import NO_TERMS, OrderTerms
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.units import PRICE_MAX
 
 _BUY = Side.BUY.value

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.risk.risk_books import Bucket
 from exchange.engine.reference.state import State
-from exchange.model.instrument import Account
+from exchange.model.market.instrument import Account
 
 _TOKEN = 1_000_000_000
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from exchange.engine.reference.risk.marks import closing_range, spot_of
 from exchange.engine.reference.state import Listing
-from exchange.model.risk import BASIS_POINTS, AccountFlag, AccountLimits
+from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits
 
 UNKNOWN_VALUE = 1 << 160
 """What an order may come to where nothing says a price: more than anybody has, cash units."""

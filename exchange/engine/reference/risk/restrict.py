@@ -11,10 +11,10 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import State
 from exchange.model.enums import BreakerScope
+from exchange.model.money.risk import Restriction
+from exchange.model.money.risk_command import Restrict, Unrestrict
+from exchange.model.money.risk_event import RestrictionChanged
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import Restriction
-from exchange.model.risk_command import Restrict, Unrestrict
-from exchange.model.risk_event import RestrictionChanged
 
 _MARKET = BreakerScope.MARKET.value
 

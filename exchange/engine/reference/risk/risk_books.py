@@ -20,16 +20,16 @@ import msgspec
 
 from exchange.engine.reference.risk.exposure import Exposures
 from exchange.engine.risk_views import TradeStatus
-from exchange.model.risk import (
+from exchange.model.market.runaway import RunawayLimits
+from exchange.model.money.risk import (
     AccountLimits,
     AccountType,
     FeeSchedule,
     MemberLimits,
     Restriction,
 )
-from exchange.model.runaway import RunawayLimits
-from exchange.model.trade_record import TradeRecord
-from exchange.model.transfer import ObligationChanged
+from exchange.model.money.transfer import ObligationChanged
+from exchange.model.orders.trade_record import TradeRecord
 
 VENUE = 0
 """The venue's own account in `cash`; accounts of members count from 1."""

@@ -10,15 +10,15 @@ from exchange.engine.reference.risk.runaway_counters import measures, start_wind
 from exchange.engine.reference.state import State
 from exchange.model.command import EngageKillSwitch
 from exchange.model.enums import KillScope
-from exchange.model.reject import RejectReason as R
-from exchange.model.risk import BASIS_POINTS
-from exchange.model.runaway import (
+from exchange.model.market.runaway import (
     WARNING_BP,
     RunawayAlert,
     RunawayLimitsChanged,
     RunawayMeasure,
     SetRunawayLimits,
 )
+from exchange.model.money.risk import BASIS_POINTS
+from exchange.model.reject import RejectReason as R
 
 OPERATOR = "runaway-protection"
 

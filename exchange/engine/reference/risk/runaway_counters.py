@@ -9,8 +9,8 @@ from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.risk_books import RunawayCounts, RunawayGuard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import KillScope
+from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason
-from exchange.model.trade_record import TradeRecord
 
 
 def start_window(state: State, guard: RunawayGuard) -> None:

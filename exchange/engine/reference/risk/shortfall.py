@@ -16,10 +16,10 @@ from exchange.engine.reference.risk.requirements import (
 )
 from exchange.engine.reference.risk.valuation import Change, appraise, involved, leg_of
 from exchange.engine.reference.state import Listing, State
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import Side
+from exchange.model.money.risk import AccountLimits, AccountType
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import AccountLimits, AccountType
 from exchange.model.units import CASH_DECIMALS, TEXT_MAX
 
 NAMED_MAX = 3

@@ -33,8 +33,8 @@ from exchange.engine.reference.risk.requirements import (
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import OrderFlag, Side
-from exchange.model.risk import AccountLimits, AccountType, FeeSchedule
-from exchange.model.rules_version import RULES_9
+from exchange.model.money.risk import AccountLimits, AccountType, FeeSchedule
+from exchange.model.versions.rules_version import RULES_9
 
 _BUY = Side.BUY.value
 _NO_POSITIONS: dict[int, int] = {}

@@ -37,18 +37,21 @@ from exchange.engine.reference.snapshot.retirement_sections import PairRow
 from exchange.engine.reference.snapshot.rows import QueueRow, TriggeredRow
 from exchange.engine.reference.snapshot.session_sections import LateMinuteRow, TrailRow
 from exchange.engine.reference.state import Listing, State, is_in_closing_call
-from exchange.model.auction_event import ScheduleChanged
 from exchange.model.enums import BreakerScope, CancelReason, InstrumentStatus, KillScope, Phase
 from exchange.model.event import InstrumentChanged
-from exchange.model.identity import id_key
-from exchange.model.margin import MarginTerms
-from exchange.model.matching_rules import MatchingRules
-from exchange.model.record_store import ANY_VERSION, VALUE_BYTES_MAX, PutRecord
+from exchange.model.market.auction_event import ScheduleChanged
+from exchange.model.market.matching_rules import MatchingRules
+from exchange.model.money.margin import MarginTerms
+from exchange.model.money.risk import POSITION_MAX, AccountType, RiskReference
+from exchange.model.money.risk_event import (
+    PositionAdjusted,
+    RestrictionChanged,
+    RiskReferenceChanged,
+)
+from exchange.model.orders.identity import id_key
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import POSITION_MAX, AccountType, RiskReference
-from exchange.model.risk_event import PositionAdjusted, RestrictionChanged, RiskReferenceChanged
-from exchange.model.rules_version import RULES_10
-from exchange.model.shard_transfer import (
+from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, PutRecord
+from exchange.model.store.shard_transfer import (
     MOVED_IDS_MAX,
     MOVED_ORDERS_MAX,
     PARCELS,
@@ -56,6 +59,7 @@ from exchange.model.shard_transfer import (
     ExportSymbol,
 )
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import RULES_10
 
 
 def active_listings(state: State) -> list[Listing]:

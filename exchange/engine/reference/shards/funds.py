@@ -12,9 +12,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
-from exchange.model.instrument import CURRENCY_PATTERN
+from exchange.model.market.instrument import CURRENCY_PATTERN
 from exchange.model.reject import RejectReason as R
-from exchange.model.shard_transfer import (
+from exchange.model.store.shard_transfer import (
     ID_BITS,
     SESSION_BITS,
     SHARD_OPERATOR,

@@ -34,10 +34,7 @@ from exchange.engine.reference.snapshot.margin_sections import load_position_lim
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.engine.retirement_views import RetiredId
 from exchange.model import event as e
-from exchange.model import risk_event
-from exchange.model.auction_event import ScheduleChanged, TradingRulesChanged
 from exchange.model.command import NewOrder, NewOrderWithTerms
-from exchange.model.dark import DarkRulesChanged, is_dark
 from exchange.model.enums import (
     CancelReason,
     HaltScope,
@@ -47,18 +44,21 @@ from exchange.model.enums import (
     Phase,
     TimeInForce,
 )
-from exchange.model.identity import former_id_key
-from exchange.model.margin import MarginTermsChanged
-from exchange.model.matching_rules import MatchingRulesChanged
-from exchange.model.quote_protection import QuoteProtectionChanged
-from exchange.model.record_store import ANY_VERSION, DeleteRecord, StoredRecord
-from exchange.model.records import COMMAND_KIND, COMMANDS
+from exchange.model.market.auction_event import ScheduleChanged, TradingRulesChanged
+from exchange.model.market.dark import DarkRulesChanged, is_dark
+from exchange.model.market.matching_rules import MatchingRulesChanged
+from exchange.model.money import risk_event
+from exchange.model.money.margin import MarginTermsChanged
+from exchange.model.money.risk import RiskReference
+from exchange.model.orders.identity import former_id_key
+from exchange.model.orders.quote_protection import QuoteProtectionChanged
+from exchange.model.orders.terms import NO_TERMS
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import RiskReference
-from exchange.model.rules_version import RULES_10
-from exchange.model.shard_transfer import PARCELS, SHARD_OPERATOR, ImportSymbol
-from exchange.model.terms import NO_TERMS
+from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, StoredRecord
+from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR, ImportSymbol
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import RULES_10
+from exchange.model.wire.records import COMMAND_KIND, COMMANDS
 
 _ACCEPTED = e.EventKind.ACCEPTED.value
 

@@ -17,19 +17,19 @@ from exchange.engine.reference.orders.bracket_book import BracketExit
 from exchange.engine.reference.snapshot import rows, session_sections
 from exchange.engine.reference.snapshot.order_sections import BRACKET_EXIT
 from exchange.engine.reference.snapshot.retirement_sections import PAIR, PairRow
-from exchange.model import margin_records, records, risk_records
-from exchange.model.corporate_action import PositionLimitAdjusted
-from exchange.model.dark import DarkRules
-from exchange.model.instrument import Instrument
 from exchange.model.layout import CodecError, Layout
-from exchange.model.margin import MarginTerms
-from exchange.model.matching_rules import MatchingRules
-from exchange.model.order_state import OrderState
-from exchange.model.quote_protection import QuoteProtection
-from exchange.model.risk import FeeSchedule, Restriction
-from exchange.model.rules_version import NEWEST_RULES, RULES_10
-from exchange.model.terms import NO_TERMS, OrderTerms
-from exchange.model.trading_rules import ScheduleStep, TradingRules
+from exchange.model.market.corporate_action import PositionLimitAdjusted
+from exchange.model.market.dark import DarkRules
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.matching_rules import MatchingRules
+from exchange.model.market.trading_rules import ScheduleStep, TradingRules
+from exchange.model.money.margin import MarginTerms
+from exchange.model.money.risk import FeeSchedule, Restriction
+from exchange.model.orders.order_state import OrderState
+from exchange.model.orders.quote_protection import QuoteProtection
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
+from exchange.model.wire import margin_records, records, risk_records
 
 _COUNT, _LENGTH = struct.Struct("<Q"), struct.Struct("<H")
 _DIGEST_BYTES = 16

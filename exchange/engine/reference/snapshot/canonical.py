@@ -24,7 +24,7 @@ from exchange.engine.reference.snapshot.sections import index_open_orders, secti
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.layout import CodecError
-from exchange.model.rules_version import RULES_8, RULES_9, RULES_10
+from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_10
 
 MAGIC = b"LSNP"
 SNAPSHOT_FORMATS = {RULES_8: 2, RULES_9: 3, RULES_10: 4}

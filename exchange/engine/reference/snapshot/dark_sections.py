@@ -14,10 +14,10 @@ import msgspec
 from exchange.engine.reference.dark.dark_book import EITHER_SIDE
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
-from exchange.model.dark import DarkRules, default_dark_rules
 from exchange.model.enums import Side
 from exchange.model.layout import Layout
-from exchange.model.records import DARK_RULES
+from exchange.model.market.dark import DarkRules, default_dark_rules
+from exchange.model.wire.records import DARK_RULES
 
 _SIDES = (EITHER_SIDE, Side.BUY.value, Side.SELL.value)
 

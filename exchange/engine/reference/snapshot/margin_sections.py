@@ -17,12 +17,12 @@ from exchange.engine.reference.control.matching_state import (
 from exchange.engine.reference.risk.risk_books import RunawayCounts, RunawayGuard
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import Listing, State
-from exchange.model import margin_records as m
-from exchange.model.corporate_action import PositionLimitAdjusted
 from exchange.model.layout import Layout
-from exchange.model.margin import MarginTerms, MarkChanged
-from exchange.model.rules_version import RULES_10
-from exchange.model.transfer import Obligation, ObligationChanged
+from exchange.model.market.corporate_action import PositionLimitAdjusted
+from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.money.transfer import Obligation, ObligationChanged
+from exchange.model.versions.rules_version import RULES_10
+from exchange.model.wire import margin_records as m
 
 
 class ExercisedRow(msgspec.Struct, frozen=True, gc=False):

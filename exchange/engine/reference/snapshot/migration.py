@@ -18,8 +18,8 @@ from exchange.engine.reference.snapshot.rows import HEAD_ROW, REMEMBERED_REQUEST
 from exchange.engine.reference.snapshot.sections import sections_of
 from exchange.engine.reference.snapshot.session_sections import SESSION_STATE_ROW
 from exchange.model.layout import CodecError, Layout
-from exchange.model.records import TRADING_RULES
-from exchange.model.rules_version import RULES_8
+from exchange.model.versions.rules_version import RULES_8
+from exchange.model.wire.records import TRADING_RULES
 
 FORMER_FORMAT: Final = 1
 

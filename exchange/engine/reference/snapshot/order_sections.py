@@ -7,8 +7,8 @@ from exchange.engine.reference.orders.quote_book import QuoteGuard
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
-from exchange.model.records import QUOTE_PROTECTION
-from exchange.model.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9
+from exchange.model.wire.records import QUOTE_PROTECTION
 
 BRACKET_EXIT = Layout(
     BracketExit, "parent_id u64, order_id u64, sibling_id u64, due_qty i64 | limit_qty i64"

@@ -14,9 +14,9 @@ from exchange.engine.reference.perpetuals.review import classify
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
-from exchange.model.perpetual import LEVERAGE_MAX
-from exchange.model.perpetual_records import PERPETUAL_TERMS
-from exchange.model.rules_version import RULES_10
+from exchange.model.money.perpetual import LEVERAGE_MAX
+from exchange.model.versions.rules_version import RULES_10
+from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
 
 
 class PoolRow(msgspec.Struct, frozen=True, gc=False):

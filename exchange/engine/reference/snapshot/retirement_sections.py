@@ -10,10 +10,10 @@ from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.engine.retirement_views import RETIRED_ID, RetiredId
 from exchange.model.layout import CodecError, Layout
-from exchange.model.records import ID_WINDOW
-from exchange.model.retirement import IdWindow
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.trade_record import TRADE_ROW, TradeRecord
+from exchange.model.orders.retirement import IdWindow
+from exchange.model.orders.trade_record import TRADE_ROW, TradeRecord
+from exchange.model.versions.rules_version import RULES_9, RULES_10
+from exchange.model.wire.records import ID_WINDOW
 
 
 class WindowRow(msgspec.Struct, frozen=True, gc=False):

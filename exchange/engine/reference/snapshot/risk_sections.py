@@ -15,22 +15,22 @@ from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
-from exchange.model.risk import (
+from exchange.model.money.risk import (
     AccountLimits,
     FeeSchedule,
     MemberLimits,
     Restriction,
     RiskReference,
 )
-from exchange.model.risk_records import (
+from exchange.model.orders.trade_record import TRADE_ROW, TradeRecord
+from exchange.model.versions.rules_version import RULES_9
+from exchange.model.wire.risk_records import (
     ACCOUNT_LIMITS,
     FEE_SCHEDULE,
     MEMBER_LIMITS,
     RESTRICTION,
     RISK_REFERENCE,
 )
-from exchange.model.rules_version import RULES_9
-from exchange.model.trade_record import TRADE_ROW, TradeRecord
 
 
 def _head_rows(state: State) -> list[r.RiskHeadRow]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 import msgspec
 
 from exchange.model.event import OrderState
-from exchange.model.instrument import Instrument
 from exchange.model.layout import Layout
-from exchange.model.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
-from exchange.model.terms import OrderTerms
+from exchange.model.market.instrument import Instrument
+from exchange.model.orders.terms import OrderTerms
+from exchange.model.wire.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
 
 
 class HeadRow(msgspec.Struct, frozen=True, gc=False):

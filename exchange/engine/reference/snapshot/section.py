@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
-from exchange.model.rules_version import RULES_8
+from exchange.model.versions.rules_version import RULES_8
 
 
 class Section(NamedTuple):

@@ -32,11 +32,11 @@ from exchange.engine.reference.snapshot.session_sections import SESSION_SECTIONS
 from exchange.engine.reference.state import Session, State, is_parked
 from exchange.model.enums import OrderFlag, OrdType
 from exchange.model.event import OrderState
-from exchange.model.instrument import Account, Member
 from exchange.model.layout import CodecError
-from exchange.model.records import ACCOUNT, MEMBER
-from exchange.model.rules_version import RULES_9
-from exchange.model.terms import NO_TERMS
+from exchange.model.market.instrument import Account, Member
+from exchange.model.orders.terms import NO_TERMS
+from exchange.model.versions.rules_version import RULES_9
+from exchange.model.wire.records import ACCOUNT, MEMBER
 
 
 def _head_rows(state: State) -> list[r.HeadRow]:

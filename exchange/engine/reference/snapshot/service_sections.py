@@ -8,9 +8,9 @@ from exchange.engine.reference.accounts.transfer import store_hold
 from exchange.engine.reference.control.record_store import store_record
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
-from exchange.model.records import STORED_RECORD, WITHDRAWAL_HOLD
-from exchange.model.rules_version import RULES_9
-from exchange.model.transfer import WithdrawalHold
+from exchange.model.money.transfer import WithdrawalHold
+from exchange.model.versions.rules_version import RULES_9
+from exchange.model.wire.records import STORED_RECORD, WITHDRAWAL_HOLD
 
 
 def _hold_rows(state: State) -> Iterable[WithdrawalHold]:

@@ -16,8 +16,8 @@ from exchange.engine.reference.book.late_trades import LateMinute
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
-from exchange.model.records import DAY_END, TRADING_RULES
-from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules
+from exchange.model.market.trading_rules import DayEnd, ScheduleStep, TradingRules
+from exchange.model.wire.records import DAY_END, TRADING_RULES
 
 
 class SessionStateRow(msgspec.Struct, frozen=True, gc=False):

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from itertools import accumulate
 
 from exchange.api.v1 import algo_service_pb2 as pb
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.execution.parent import Child, Parent
 from exchange.services.algos.units import BP, CASH, qty_text

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.errors import ClientFault, invalid
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.execution.router import DARK, LIT, Route, View, route
 from exchange.services.algos.execution.terms import IMMEDIATE, SCHEDULED, Terms

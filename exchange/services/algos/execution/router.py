@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import shown_price
 from exchange.services.algos.units import BP, PPM, on_tick, qty_text, smallest_order
 
 LIT, DARK = "lit", "dark"

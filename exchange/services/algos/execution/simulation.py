@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import shown_price
 from exchange.services.algos.execution.parent import Child, Outcome, Parent
 from exchange.services.algos.execution.router import DARK, LIT, VenueBook, View
 from exchange.services.algos.units import SIDE_NAMES, fee_of, qty_text, qty_units, value_units

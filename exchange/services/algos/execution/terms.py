@@ -9,9 +9,9 @@ import msgspec
 
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
-from exchange.model.spelling import folded, one_of
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.notation.spelling import folded, one_of
 from exchange.model.units import NS_PER_S, PRICE_MAX
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_length, show_length

@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import CommandKind
-from exchange.model.corporate_action import InstrumentSplit
 from exchange.model.event import AdminAccepted
-from exchange.model.event_scan import kinds_of
-from exchange.model.risk_event import (
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.money.risk_event import (
     CashAdjusted,
     PositionAdjusted,
     TradeBusted,
@@ -19,8 +19,8 @@ from exchange.model.risk_event import (
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.venues.retries import POLL_S
 from exchange.services.runtime import Shard
-from exchange.services.runtime.cluster_link import PRIMARY
-from exchange.services.runtime.venue_directory import local_id
+from exchange.services.runtime.link.cluster_link import PRIMARY
+from exchange.services.runtime.link.venue_directory import local_id
 
 _KINDS = kinds_of(
     CashAdjusted, InstrumentSplit, PositionAdjusted, TradeBusted, TradeCorrected, VariationSettled

@@ -10,8 +10,8 @@ import msgspec
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.errors import ClientFault, invalid
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
 from exchange.services.algos.making.adjustments import Adjustments

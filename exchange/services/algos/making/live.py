@@ -11,10 +11,10 @@ from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, ClientError, Command, cancel_order, new_order
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import OrderFlag
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.translate.admin import instrument_of
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.units import SIDE_NAMES, cash_units

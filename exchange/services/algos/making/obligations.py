@@ -13,9 +13,9 @@ import msgspec
 from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.api.v1 import common_pb2 as api
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.records import decode_record
+from exchange.feeds.refdata.records import decode_record
 from exchange.model.enums import Phase
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.config import Config
 from exchange.services.algos.execution.terms import DAY_NS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from statistics import NormalDist
 
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.config import MakerConfig
 from exchange.services.algos.units import BP, CASH, on_tick, parse_qty, qty_units, smallest_order

@@ -13,7 +13,7 @@ from exchange.api.v1.asset_service_pb2 import TransferLeg
 from exchange.client import RefusedError
 from exchange.client.away_fill import AwayFill
 from exchange.model.enums import AssetClass, InstrumentStatus
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.redaction import describe
 from exchange.services.algos.config import Config

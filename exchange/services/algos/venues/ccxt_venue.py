@@ -9,16 +9,16 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
-from exchange.model.decimals import parse_decimal
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import parse_decimal
+from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import NS_PER_S
 from exchange.redaction import describe
 from exchange.services.algos.execution.parent import UNVERIFIED, Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import SIDE_NAMES, qty_text, qty_units, value_units
 from exchange.services.algos.venues.connector import DEPTH, well_formed
-from exchange.services.runtime.outside_venue import ANSWER_S, OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
 SEND_WITHIN_NS = 15 * NS_PER_S
 GIVEN_UP_NS = 60 * NS_PER_S

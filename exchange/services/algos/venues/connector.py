@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Protocol
 
 from exchange.client import ClientError
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.redaction import describe
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import Levels

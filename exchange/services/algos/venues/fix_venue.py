@@ -10,13 +10,13 @@ from exchange.client import new_id
 from exchange.fix.codec import Field, Message, fields, timestamp
 from exchange.fix.connection import Connection
 from exchange.fix.session import Session
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import shown_price
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import qty_text, qty_units, value_units
 from exchange.services.algos.venues.connector import DEPTH, well_formed
-from exchange.services.runtime.outside_venue import ANSWER_S, OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
 _FINAL = frozenset("2348C")
 _CANCEL_WAS_JUDGED = frozenset("016")

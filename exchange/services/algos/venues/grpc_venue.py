@@ -9,8 +9,8 @@ from typing import Any
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, InvalidRequestError, NotFoundError
 from exchange.model.enums import OrderFlag
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale, shown_price
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.reject import RejectReason
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import DARK, Levels

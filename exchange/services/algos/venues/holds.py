@@ -22,14 +22,14 @@ from exchange.api.v1.asset_service_pb2 import AmountOwed
 from exchange.api.v1.common_pb2 import SIDE_BUY
 from exchange.client import ClientError, new_id
 from exchange.client.orders.terms import Terms
-from exchange.model.decimals import parse_units
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import RETAIL_COLLAR_BP
+from exchange.model.notation.decimals import parse_units
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.reject import RejectReason
-from exchange.model.risk import RETAIL_COLLAR_BP
-from exchange.model.rules_version import RULES_10
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.algos.config import Config
 from exchange.services.algos.execution.parent import FUNDS_HELD, Child
 from exchange.services.algos.units import BP, CASH, fee_of, on_tick

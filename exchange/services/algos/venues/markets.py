@@ -13,7 +13,7 @@ from exchange.api.v1.risk_service_pb2 import FeeSchedule, GetRiskSettingsRespons
 from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.model.enums import AssetClass, Phase
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.config import Config, VenueConfig
 from exchange.services.algos.execution.router import LIT, VenueBook, View
@@ -22,7 +22,7 @@ from exchange.services.algos.venues.connector import DEPTH, VENUE_ERRORS, Connec
 from exchange.services.algos.venues.fix_venue import FixVenue
 from exchange.services.algos.venues.grpc_venue import GrpcVenue
 from exchange.services.runtime import Context
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 SHARED_S = 0.05
 DROPPED_S = 2.0

@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import Valuation

@@ -11,8 +11,8 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.instrument import Instrument
-from exchange.model.spelling import one_of
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.spelling import one_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.books.ledger import FLOWS, Books, Plan

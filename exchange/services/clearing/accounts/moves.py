@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 
 from exchange.model.event import Event
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id

@@ -12,8 +12,8 @@ from typing import Any
 from exchange.api.v1.clearing_service_pb2 import ClearedTrade
 from exchange.client.away_fill import AwayFill
 from exchange.files.safe_text import csv_line
-from exchange.model.decimals import trimmed_text
 from exchange.model.enums import AssetClass, OrderFlag, OrdType
+from exchange.model.notation.decimals import trimmed_text
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.amounts import text

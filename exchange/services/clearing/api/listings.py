@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.spelling import one_of
+from exchange.model.notation.spelling import one_of
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token
 from exchange.services.clearing import fields
 from exchange.services.clearing.agent import stale_holds
@@ -24,7 +24,7 @@ from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.risk import margin
 from exchange.services.clearing.settlement.instructions import instruction
-from exchange.services.runtime.parties import Parties
+from exchange.services.runtime.peers.parties import Parties
 
 T = TypeVar("T")
 PAGE, PAGE_MAX = 1_000, 10_000

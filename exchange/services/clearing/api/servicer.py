@@ -15,7 +15,7 @@ from google.protobuf.text_format import MessageToString
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, OperatorFault, invalid
-from exchange.model.spelling import one_of
+from exchange.model.notation.spelling import one_of
 from exchange.rpc.call import Call
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts import pdf, statements
@@ -32,7 +32,7 @@ from exchange.services.clearing.reconciliation import MemberFile
 from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
 from exchange.services.runtime import Permission, allows
-from exchange.services.runtime.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
+from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
 T = TypeVar("T")
 REPORTS_AT_ONCE = 2

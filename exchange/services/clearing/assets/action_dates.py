@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import distributions

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from fractions import Fraction
 
-from exchange.model.instrument import Instrument
-from exchange.model.transfer import LEGS_MAX
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.transfer import LEGS_MAX
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Owed
 

@@ -6,11 +6,11 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.corporate_action import RATIO_MAX, RATIO_TERM_MAX, is_ratio
 from exchange.model.enums import AssetClass, InstrumentStatus, OptionType
-from exchange.model.instrument import SYMBOL_PATTERN, Instrument
-from exchange.model.rules_version import RULES_9, RULES_10
-from exchange.model.spelling import one_of
+from exchange.model.market.corporate_action import RATIO_MAX, RATIO_TERM_MAX, is_ratio
+from exchange.model.market.instrument import SYMBOL_PATTERN, Instrument
+from exchange.model.notation.spelling import one_of
+from exchange.model.versions.rules_version import RULES_9, RULES_10
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets import (

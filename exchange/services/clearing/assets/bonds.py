@@ -11,7 +11,7 @@ from fractions import Fraction
 from functools import lru_cache
 
 from exchange.model.enums import DayCount
-from exchange.model.instrument import BondTerms, Instrument
+from exchange.model.market.instrument import BondTerms, Instrument
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import amounts_owed
 from exchange.services.clearing.books.ledger import Books

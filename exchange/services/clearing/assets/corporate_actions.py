@@ -9,7 +9,7 @@ from fractions import Fraction
 from math import ceil
 
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.lots import note_conversion, note_fraction

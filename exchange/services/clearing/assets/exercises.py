@@ -8,10 +8,10 @@ from fractions import Fraction
 from math import ceil
 
 from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.model.corporate_action import OptionExercised
 from exchange.model.enums import AssetClass, OptionType
-from exchange.model.instrument import Instrument
-from exchange.model.risk import AccountType
+from exchange.model.market.corporate_action import OptionExercised
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import AccountType
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Exercise, Leg

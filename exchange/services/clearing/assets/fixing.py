@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from functools import cache, partial
 
-from exchange.model.auction_event import ClosingPrice
 from exchange.model.enums import ClosingPriceSource, Phase
-from exchange.model.instrument import Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.auction_event import ClosingPrice
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.assets.options import displayed, given_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import FixingSource, StatedPrice

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from exchange.model.instrument import MULTIPLIER_MAX, Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.instrument import MULTIPLIER_MAX, Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import options
 from exchange.services.clearing.assets.options import displayed, intrinsic

@@ -9,8 +9,8 @@ from fractions import Fraction
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.enums import ExerciseStyle, InstrumentStatus, OptionType
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import apportion, text, unit_of
 from exchange.services.clearing.assets import exercises

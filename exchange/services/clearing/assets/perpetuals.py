@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from exchange.model.event import Event
-from exchange.model.perpetual import MarginMoved, PaymentCause
-from exchange.model.risk_event import PositionAdjusted, VariationSettled
+from exchange.model.money.perpetual import MarginMoved, PaymentCause
+from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
 

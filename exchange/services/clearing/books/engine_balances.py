@@ -9,7 +9,7 @@ from itertools import chain, islice
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.port import Engine
 from exchange.model.enums import InstrumentStatus
-from exchange.model.margin import MarginTermsChanged
+from exchange.model.money.margin import MarginTermsChanged
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import msgspec
 import sqlalchemy as sa
 
-from exchange.model.stored_format import decode_stored
+from exchange.model.versions.stored_format import decode_stored
 from exchange.services.clearing.books import tables
 from exchange.services.clearing.books.records import Entry, Obligation, TradeRow, Valuation
 from exchange.services.clearing.books.tables import (

@@ -14,9 +14,9 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from exchange.model.instrument import Instrument
-from exchange.model.rules_version import RULES_10
-from exchange.model.transfer import LEGS_MAX
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.transfer import LEGS_MAX
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.market import Market

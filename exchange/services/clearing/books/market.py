@@ -8,9 +8,9 @@ from fractions import Fraction
 
 import sqlalchemy as sa
 
-from exchange.model.former_terms import reads_differently
-from exchange.model.instrument import Account, Instrument
-from exchange.model.margin import MarginTerms, MarkChanged
+from exchange.model.market.former_terms import reads_differently
+from exchange.model.market.instrument import Account, Instrument
+from exchange.model.money.margin import MarginTerms, MarkChanged
 from exchange.rpc.translate.named import unknown, unknown_instrument
 from exchange.services.clearing.amounts import text, value_at
 from exchange.services.clearing.books.records import Change, Entry, Head, StatedPrice, TradeRow

@@ -6,8 +6,8 @@ import sqlalchemy as sa
 
 from exchange.services.clearing.books.stored import Stored
 from exchange.services.clearing.books.tables import NOTICES, STATE
-from exchange.services.runtime.rewinding import Rewind
-from exchange.services.runtime.store_rewind import Rewound, start_over
+from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.store_rewind import Rewound, start_over
 
 
 def set_books_aside(db: sa.Connection, rewind: Rewind) -> Rewound:

@@ -8,14 +8,14 @@ from msgspec.structs import replace
 
 from exchange.errors import OperatorFault
 from exchange.model import event as ev
-from exchange.model import risk_event as risk
-from exchange.model.auction_event import ClosingPrice
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
-from exchange.model.margin import MarginTermsChanged, MarkChanged
-from exchange.model.record_store import RecordChanged
+from exchange.model.market.auction_event import ClosingPrice
+from exchange.model.market.instrument import Instrument
+from exchange.model.money import risk_event as risk
+from exchange.model.money.margin import MarginTermsChanged, MarkChanged
+from exchange.model.store.record_store import RecordChanged
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.runtime.venue_directory import venue_id
+from exchange.services.runtime.link.venue_directory import venue_id
 
 
 def book_id(books: Books, shard: int, instrument_id: int) -> int:

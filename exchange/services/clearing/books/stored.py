@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 import msgspec
 import sqlalchemy as sa
 
-from exchange.model.stored_format import Unreadable
+from exchange.model.versions.stored_format import Unreadable
 from exchange.services.clearing.books.tables import STATE, replace_state
 
 K = TypeVar("K")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import sqlalchemy as sa
 
 from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
-from exchange.services.runtime import bulk
+from exchange.services.runtime.state import bulk
 
 if TYPE_CHECKING:
     from alembic.operations import Operations

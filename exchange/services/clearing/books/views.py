@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.model.enums import AssetClass
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Action, Entry, House, Obligation, TradeRow

@@ -14,8 +14,8 @@ from exchange.engine.reference.risk.requirements import (
     own_margin,
 )
 from exchange.engine.reference.state import Listing, State
-from exchange.model.instrument import Instrument
-from exchange.model.risk import AccountFlag, AccountLimits
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import AccountFlag, AccountLimits
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from exchange.feeds.forced_orders import DELEVERAGING
-from exchange.model.dark import is_dark
+from exchange.feeds.members.forced_orders import DELEVERAGING
 from exchange.model.enums import KillScope
 from exchange.model.event import Trade
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.price_scale import PriceScale
-from exchange.model.risk import MarginCallStatus
-from exchange.model.risk_event import MarginCall
-from exchange.model.runaway import RunawayAlert, RunawayMeasure
+from exchange.model.market.dark import is_dark
+from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.risk import MarginCallStatus
+from exchange.model.money.risk_event import MarginCall
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.views import owner

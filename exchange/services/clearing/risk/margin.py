@@ -10,8 +10,8 @@ from fractions import Fraction
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import CURRENCY_PATTERN, Instrument
-from exchange.model.spelling import one_of
+from exchange.model.market.instrument import CURRENCY_PATTERN, Instrument
+from exchange.model.notation.spelling import one_of
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import BP, text

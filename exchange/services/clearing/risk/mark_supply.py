@@ -6,7 +6,7 @@ import asyncio
 import time
 
 from exchange.client import ClientError
-from exchange.model.margin import ROWS_MAX
+from exchange.model.money.margin import ROWS_MAX
 from exchange.model.units import NS_PER_S
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.risk.option_prices import model_marks

@@ -8,9 +8,9 @@ from fractions import Fraction
 
 from exchange.api.v1.margin_service_pb2 import Mark
 from exchange.model.enums import InstrumentStatus, OptionType
-from exchange.model.instrument import Instrument
-from exchange.model.margin import SCENARIO_FIFTHS
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.margin import SCENARIO_FIFTHS
+from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S, PRICE_MAX
 from exchange.services.clearing.amounts import BP
 from exchange.services.clearing.assets.options import displayed

@@ -6,8 +6,8 @@ import re
 from collections import defaultdict
 
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument
-from exchange.model.risk import AccountType
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk import AccountType
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Obligation
 from exchange.services.clearing.calendars import is_business_day

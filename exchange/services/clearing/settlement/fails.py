@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import BP, text, unit_of, unit_size, value_at

@@ -12,7 +12,7 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Obligation
 from exchange.services.clearing.settlement.iso20022 import URN
-from exchange.services.runtime.parties import CCP, DEPOSITORY, Parties
+from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, Parties
 
 _NAMESPACE = f"{URN}sese.023.001.11"
 Elements = Iterator[tuple[str, str]]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Obligation

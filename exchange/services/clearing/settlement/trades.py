@@ -9,8 +9,8 @@ from typing import Any
 
 from exchange.client import as_dict
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at

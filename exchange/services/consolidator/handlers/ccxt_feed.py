@@ -6,7 +6,7 @@ from typing import Any
 
 from exchange.services.consolidator.feed import Feed, GapError, check_while_quiet, together
 from exchange.services.consolidator.sources import DEPTH, Levels, Source, number
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 
 async def follow(venue: OutsideVenue, feed: Feed) -> None:

@@ -10,7 +10,7 @@ from exchange.fix.codec import Field, Message, fields
 from exchange.fix.session import Session
 from exchange.services.consolidator.feed import Feed, GapError
 from exchange.services.consolidator.sources import DEPTH, RETRY_S, Source, number
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 LEVELS_MAX = 10_000
 _BID, _OFFER, _TRADE = "012"

@@ -10,10 +10,10 @@ from typing import Any
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, NotFoundError
 from exchange.model.enums import Phase
-from exchange.model.price_scale import PriceScale
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.consolidator.feed import Feed, check_while_quiet, together
 from exchange.services.consolidator.sources import DEPTH, RETRY_S, Levels, Source
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 _AGGRESSORS = {api.SIDE_BUY: "buy", api.SIDE_SELL: "sell"}
 _KINDS = {api.EXEC_TYPE_TRADE_CANCEL: "bust", api.EXEC_TYPE_TRADE_CORRECT: "correction"}

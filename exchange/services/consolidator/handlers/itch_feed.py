@@ -13,7 +13,7 @@ from exchange.services.consolidator.feed import Feed, GapError, together
 from exchange.services.consolidator.sources import DEPTH, Source
 from exchange.services.itch.decode import decode
 from exchange.services.itch.receiver import Line, Receiver
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 _PRICE_UNIT = Decimal("0.0001")
 _LOOK_S = 0.2

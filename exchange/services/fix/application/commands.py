@@ -11,8 +11,8 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
 from exchange.fix.tags import Tag, named
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.values import (
     CAPACITIES,

@@ -26,13 +26,13 @@ from exchange.client import (
     UnavailableError,
 )
 from exchange.client.shards.arrivals import Arrivals
-from exchange.feeds.forced_orders import FORCED_SOURCES
+from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.fix.codec import Message, timestamp
 from exchange.fix.session import State
 from exchange.fix.tags import Tag
-from exchange.model.histories import Fork
-from exchange.model.shard_transfer import SESSION_BITS
-from exchange.model.shards import shard_number
+from exchange.model.store.histories import Fork
+from exchange.model.store.shard_transfer import SESSION_BITS
+from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
 from exchange.services.fix import restores
 from exchange.services.fix.application.commands import LiveOrder
@@ -45,7 +45,7 @@ from exchange.services.fix.application.rejects import reject
 from exchange.services.fix.application.report_pages import Row, Stretch, stretches
 from exchange.services.fix.application.reports import ORD_STATUS, Reporter
 from exchange.services.runtime import Shard
-from exchange.services.runtime.rewinding import known_forks, last_kept
+from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
 LIVE_ORDERS_MAX = 50_000
 """Open orders cached per session. A replace of any other order asks the exchange first."""

@@ -14,9 +14,9 @@ from typing import Any, NamedTuple
 
 from exchange.fix.codec import Field, Message
 from exchange.fix.tags import Tag, named
-from exchange.model.decimals import parse_units
 from exchange.model.enums import AssetClass, ExerciseStyle, InstrumentStatus, OptionType
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import parse_units
 from exchange.model.reject import RejectReason
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import zone_of

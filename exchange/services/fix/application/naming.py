@@ -13,10 +13,10 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, whole_number
-from exchange.model.editions import default_of
 from exchange.model.enums import InstrumentStatus
-from exchange.model.identity import SESSION_SCOPES, is_session_scope, session_scope
-from exchange.model.rules_version import RULES_10
+from exchange.model.orders.identity import SESSION_SCOPES, is_session_scope, session_scope
+from exchange.model.venue.editions import default_of
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.fix.application.parties import SOURCE_PREFIX, kept_tags, tags_of
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import SIDES

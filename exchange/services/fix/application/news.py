@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.model.units import NS_PER_S
 from exchange.services.fix.application.peer import Peer
-from exchange.services.runtime.announcements import Announcement, watch_announcements
+from exchange.services.runtime.peers.announcements import Announcement, watch_announcements
 
 
 async def send_news(peer: Peer) -> None:

@@ -17,7 +17,7 @@ from exchange.client.decimals import INT64_MAX
 from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, parse
 from exchange.fix.tags import Tag
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.fix.application import commands
 from exchange.services.fix.application.executions import Executions, live_order
 from exchange.services.fix.application.lane import Entry, Lane

@@ -13,7 +13,7 @@ from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.rejects import gateway_id, no_order
 from exchange.services.fix.application.values import SIDES, RefusalError, choice, scales
 from exchange.services.runtime import Permission
-from exchange.services.runtime.order_history import OrderHistory, displayed
+from exchange.services.runtime.peers.order_history import OrderHistory, displayed
 
 REPORTS_AT_ONCE = 200
 

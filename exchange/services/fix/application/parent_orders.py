@@ -19,7 +19,7 @@ from exchange.client import NotFoundError, OutcomeUnknownError, RefusedError, Un
 from exchange.fix.codec import Field, Message
 from exchange.fix.session import FULL_ROUTE
 from exchange.fix.tags import Tag
-from exchange.model.decimals import decimal_text
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import PRICE_DECIMALS
 from exchange.services.fix.application.naming import Naming
 from exchange.services.fix.application.peer import Desk, Peer

@@ -17,7 +17,7 @@ from exchange.client import AsyncClient, ClientError
 from exchange.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
 from exchange.fix.connection import Connection
 from exchange.fix.session import FULL_ROUTE, Session, reverse_route
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.fix.application import fix42
 from exchange.services.fix.application.field_policy import FieldPolicy
 from exchange.services.fix.application.listings import Block, Listings, block_of

@@ -14,7 +14,7 @@ from typing import Any
 from exchange.api.v1.perpetual_service_pb2 import Perpetual
 from exchange.fix.codec import Field, timestamp
 from exchange.model.enums import AssetClass
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Shard
 

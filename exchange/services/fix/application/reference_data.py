@@ -6,8 +6,8 @@ import time
 
 from exchange.fix.codec import Field, Message
 from exchange.model.enums import InstrumentStatus, Phase
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.price_scale import PriceScale
 from exchange.services.fix.application.listings import KINDS
 from exchange.services.fix.application.peer import Desk
 from exchange.services.fix.application.perpetuals import terms_text

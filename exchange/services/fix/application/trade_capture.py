@@ -12,8 +12,8 @@ from exchange.api.v1.order_history_service_pb2 import ListFillsRequest
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix.codec import Field, Message, timestamp_ns
 from exchange.fix.tags import Tag
-from exchange.model.instrument import Instrument
-from exchange.model.shards import id_base, shard_number
+from exchange.model.market.instrument import Instrument
+from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.fix.application.commands import end_of_day_ns
 from exchange.services.fix.application.naming import identity
@@ -27,7 +27,7 @@ from exchange.services.fix.application.values import (
     scales,
 )
 from exchange.services.runtime import Permission, Shard, lookups
-from exchange.services.runtime.order_history import OrderHistory, displayed
+from exchange.services.runtime.peers.order_history import OrderHistory, displayed
 
 _TRANS_TYPES = {
     api.EXEC_TYPE_TRADE: 0,

@@ -8,9 +8,9 @@ from typing import TypeVar
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.fix.tags import named
-from exchange.model.decimals import INT64_MAX, decimal_text, parse_units
-from exchange.model.instrument import Instrument
-from exchange.model.price_scale import PriceScale
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import INT64_MAX, decimal_text, parse_units
+from exchange.model.notation.price_scale import PriceScale
 
 T = TypeVar("T")
 

@@ -19,9 +19,9 @@ from exchange.client import ClientError
 from exchange.engine.perpetual_views import PerpetualAccountView
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault
-from exchange.model.payments import WITHDRAWAL
-from exchange.model.perpetual import MarginMode
-from exchange.model.shard_moves import INBOX, MOVES, OUTBOX, RECEIVED, RUNNING, Move
+from exchange.model.money.payments import WITHDRAWAL
+from exchange.model.money.perpetual import MarginMode
+from exchange.model.store.shard_moves import INBOX, MOVES, OUTBOX, RECEIVED, RUNNING, Move
 from exchange.model.units import DAY_NS
 from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import Books

@@ -14,8 +14,8 @@ from exchange.api.v1.asset_service_pb2 import TransferLeg
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
-from exchange.model.instrument import Account
-from exchange.model.shards import SUB_ACCOUNTS
+from exchange.model.market.instrument import Account
+from exchange.model.store.shards import SUB_ACCOUNTS
 from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
@@ -36,7 +36,7 @@ from exchange.services.identity.schema import PROFILES
 from exchange.services.identity.sessions import Sessions, session_user, signed_in_user
 from exchange.services.identity.throttle import Throttle
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 PAGE_MAX = 100
 NAME_CHARS_MAX = 32

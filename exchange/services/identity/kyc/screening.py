@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.services.identity.schema import ALERTS, PROFILES, SANCTIONS
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 if TYPE_CHECKING:
     from exchange.services.identity.kyc.name_index import NameIndex

@@ -17,7 +17,7 @@ from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_text
-from exchange.model.payments import ASSETS
+from exchange.model.money.payments import ASSETS
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     PENDING,
@@ -41,8 +41,8 @@ from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox, e
 from exchange.services.identity.schema import ALERTS, CONTACTS, DECISIONS, PARTIES, PROFILES
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import account_names
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.webhooks import Signer
+from exchange.services.runtime.outbound.webhooks import Signer
+from exchange.services.runtime.state.store import Store
 
 _UNKNOWN = ("NOT_FOUND", "UNKNOWN_")
 

@@ -12,13 +12,13 @@ import sqlalchemy as sa
 
 from exchange.client import SeqNotAvailableError
 from exchange.client.away_fill import AwayFill, bookings
-from exchange.feeds.directory import Directory
-from exchange.model.event_scan import kinds_of
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.payments import FUNDING_OPERATOR, REFUND
-from exchange.model.record_store import RecordChanged
-from exchange.model.risk_event import CashAdjusted, MarginCall
-from exchange.model.shard_transfer import SHARD_OPERATOR
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.payments import FUNDING_OPERATOR, REFUND
+from exchange.model.money.risk_event import CashAdjusted, MarginCall
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import NS_PER_S
 from exchange.rpc.translate.money import cash_text
 from exchange.services.identity.access_changes import changes_in, store_changes
@@ -28,8 +28,8 @@ from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import ALERTS, TRANSFERS
 from exchange.services.runtime import Context, Page, Position, Shard
-from exchange.services.runtime.consumer import STEP_EVENTS
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.link.consumer import STEP_EVENTS
+from exchange.services.runtime.state.store import Store
 
 CASH = kinds_of(CashAdjusted)
 LINGER_MS = 200

@@ -21,9 +21,9 @@ from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import MAIL, WEBHOOK, Notice, Outbox
 from exchange.services.identity.schema import DELIVERIES
 from exchange.services.runtime import Context
-from exchange.services.runtime.mail import Mail, send_mail
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.webhooks import TIMEOUT_S, Signer, post
+from exchange.services.runtime.outbound.mail import Mail, send_mail
+from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, post
+from exchange.services.runtime.state.store import Store
 
 AT_ONCE = {MAIL: 4, WEBHOOK: 64}
 POLL_S = 2.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.forced_orders import DELEVERAGING, LIQUIDATION, perpetual_closings
-from exchange.model.batch import EventBatch
+from exchange.feeds.members.forced_orders import DELEVERAGING, LIQUIDATION, perpetual_closings
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import Side
 from exchange.services.identity.notices.outbox import MARGIN, Notice
 from exchange.services.runtime.lookups import account_names, price_text, qty_text

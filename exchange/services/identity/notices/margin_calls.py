@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from exchange.errors import ClientFault
-from exchange.model.batch import EventBatch
-from exchange.model.event_scan import kinds_of
-from exchange.model.risk import MarginCallStatus
-from exchange.model.risk_event import MarginCall
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.money.risk import MarginCallStatus
+from exchange.model.money.risk_event import MarginCall
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.rpc.translate.money import cash_text
 from exchange.services.identity.notices.liquidations import liquidation_notices

@@ -18,7 +18,7 @@ from exchange.rpc.access.sub_accounts import main_account
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import CONTACTS, DELIVERIES, LINKS
 from exchange.services.runtime import Context
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 TOPICS = SECURITY, FUNDING, ACCOUNT, MARGIN = "security", "funding", "account", "margin"
 CHANNELS = MAIL, WEBHOOK = "mail", "webhook"

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from exchange.api.v1 import customer_service_pb2 as pb
 from exchange.errors import OperatorFault, invalid
-from exchange.model.spelling import one_of
+from exchange.model.notation.spelling import one_of
 from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.delivery import is_allowed
@@ -26,8 +26,8 @@ from exchange.services.identity.schema import DELIVERIES
 from exchange.services.identity.sessions import signed_in_user
 from exchange.services.identity.throttle import HOUR_S, Throttle
 from exchange.services.runtime import Context
-from exchange.services.runtime.store import Store
-from exchange.services.runtime.webhooks import check_url
+from exchange.services.runtime.outbound.webhooks import check_url
+from exchange.services.runtime.state.store import Store
 
 CHARS_MAX = {"id": 200, "subject": 200, "text": 4000}
 DATA_CHARS_MAX, URL_CHARS_MAX = 4000, 500

@@ -11,9 +11,9 @@ from functools import cache, partial
 from importlib.resources import files
 
 from exchange.api.v1.party_service_pb2 import Party
-from exchange.model.identifiers import is_lei
-from exchange.model.spelling import folded
-from exchange.services.runtime.parties import CONCAT
+from exchange.model.notation.identifiers import is_lei
+from exchange.model.notation.spelling import folded
+from exchange.services.runtime.peers.parties import CONCAT
 
 NAME_MAX, ADDRESS_MAX, ADDRESS_LINES_MAX = 140, 350, 8
 _PERSON = ("first_name", "surname", "birth_date")

@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import party_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.shards import PARTIES as NAMESPACE
+from exchange.model.store.shards import PARTIES as NAMESPACE
 from exchange.rpc.call import Call
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
 from exchange.services.identity import owners
@@ -18,8 +18,8 @@ from exchange.services.identity.parties.checks import merged
 from exchange.services.identity.schema import PARTIES
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import party_name
-from exchange.services.runtime.parties import HOUSE, IN_USE, PARTIES_MAX
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.peers.parties import HOUSE, IN_USE, PARTIES_MAX
+from exchange.services.runtime.state.store import Store
 
 PROBLEMS_SHOWN = 20
 _KEY = sa.tuple_(PARTIES.c.account_id, PARTIES.c.role)

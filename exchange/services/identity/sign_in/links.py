@@ -17,7 +17,7 @@ from exchange.services.identity.notices.outbox import SECURITY, Notice, Outbox
 from exchange.services.identity.schema import CONTACTS, LINKS
 from exchange.services.identity.throttle import HOUR_S, Throttle, client_address
 from exchange.services.runtime import Context
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 SIGN_UP, RESET, EMAIL = "invitation", "reset", "email"
 """The purposes, named as in the console's address."""

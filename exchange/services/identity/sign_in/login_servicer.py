@@ -22,7 +22,7 @@ from exchange.services.identity.sign_in.links import EMAIL, RESET, SIGN_UP, Link
 from exchange.services.identity.sign_in.logins import Logins, check_password
 from exchange.services.identity.throttle import Throttle, client_address
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 AUTHENTICATOR_S = 600
 WRONG_CODE = "is wrong or has been used; wait for the next one"

@@ -15,7 +15,7 @@ from exchange.rpc.access.identities import hash_secret
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import LOGINS, RECOVERY_CODES
 from exchange.services.identity.sign_in import factors
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 PASSWORD_CHARS = range(12, 201)
 HASHES_AT_ONCE = 2

@@ -21,7 +21,7 @@ import msgspec
 from exchange.errors import ClientFault, OperatorFault
 from exchange.rpc.access.identities import invalid_token
 from exchange.services.identity.config import OidcConfig
-from exchange.services.runtime.webhooks import check_url
+from exchange.services.runtime.outbound.webhooks import check_url
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA")
 KEY_TYPES = {"RS": "RSA", "PS": "RSA", "ES": "EC", "Ed": "OKP"}

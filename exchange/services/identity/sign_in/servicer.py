@@ -36,7 +36,7 @@ from exchange.services.identity.sign_in.logins import Logins, check_password
 from exchange.services.identity.sign_in.oidc import Provider
 from exchange.services.identity.throttle import Throttle, client_address
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 
 class SignInServicer:

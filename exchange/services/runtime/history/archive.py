@@ -11,15 +11,15 @@ import msgspec
 import pyarrow as pa
 
 from exchange.errors import OperatorFault
-from exchange.feeds.directory import Directory
-from exchange.feeds.public_market import MarketImage, PublicMarket
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_event
+from exchange.feeds.market.public_market import MarketImage, PublicMarket
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Accepted, InstrumentChanged
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Instrument
-from exchange.model.stored_format import decode_stored
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.model.versions.stored_format import decode_stored
+from exchange.model.wire.codec import encode_event
 from exchange.schedule.moments import show_moment
 from exchange.services.runtime.history.event_planes import from_planes
 from exchange.services.runtime.history.files import Files, seq_of, time_of

@@ -8,8 +8,8 @@ from itertools import groupby, takewhile
 
 from exchange.client import AsyncClient, ClientError
 from exchange.client.feeds.events import Page, Position
-from exchange.model.event_scan import Kinds
-from exchange.model.histories import Fork, fork_of
+from exchange.model.batches.event_scan import Kinds
+from exchange.model.store.histories import Fork, fork_of
 from exchange.services.runtime.history.files import ServedFiles, history_api
 
 PAGE_EVENTS = 10_000

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby, islice
 
-from exchange.model.batch import EventBatch, raws_of
-from exchange.model.codec import BATCH_HEAD_SIZE
+from exchange.model.batches.batch import EventBatch, raws_of
 from exchange.model.layout import CodecError
+from exchange.model.wire.codec import BATCH_HEAD_SIZE
 from exchange.services.runtime.native import FOLD
 
 _HEADS, _ORDER = 0, 1

@@ -13,19 +13,19 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from exchange.feeds.adjustments import Adjustment
-from exchange.feeds.candles import SECOND, bar_of
-from exchange.feeds.directory import Directory
+from exchange.feeds.market.adjustments import Adjustment
+from exchange.feeds.market.candles import SECOND, bar_of
+from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
-from exchange.model.batch import EventBatch, having
+from exchange.model.batches.batch import EventBatch, having
+from exchange.model.batches.event_columns import Strings, WideIntegers, columns, rows
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, OrdType, Side, TimeInForce
-from exchange.model.event_columns import Strings, WideIntegers, columns, rows
-from exchange.model.event_scan import kinds_of
-from exchange.model.perpetual import RATE_DECIMALS, FundingFixed
+from exchange.model.money.perpetual import RATE_DECIMALS, FundingFixed
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees
 from exchange.model.reject import RejectReason
-from exchange.model.risk_event import TradeBusted, TradeCorrected, TradeFees
-from exchange.model.stored_format import check_format
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.versions.stored_format import check_format
 from exchange.services.runtime.history.event_planes import to_planes
 
 Batches = Sequence[EventBatch]

@@ -9,13 +9,13 @@ from math import ceil
 
 import msgspec
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.forced_orders import forced_orders
-from exchange.model.batch import EventBatch
+from exchange.feeds.members.forced_orders import forced_orders
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_columns import rows
 from exchange.model.enums import Side
 from exchange.model.event import Trade
-from exchange.model.event_columns import rows
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import show_moment
 from exchange.services.surveillance.detection.relatives import direction_of, underlying_of

@@ -15,23 +15,23 @@ from typing import Any
 
 import msgspec
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.forced_orders import forced_orders
+from exchange.feeds.members.forced_orders import forced_orders
+from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
-from exchange.model.batch import EventBatch, raws_of, runs_of
-from exchange.model.corporate_action import InstrumentSplit
+from exchange.model.batches.batch import EventBatch, raws_of, runs_of
+from exchange.model.batches.event_columns import rows
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass, CancelReason, OrderFlag, OrdType, Phase, Side
-from exchange.model.event_columns import rows
-from exchange.model.event_scan import kinds_of
-from exchange.model.instrument import Account, Instrument
 from exchange.model.layout import CodecError
-from exchange.model.margin import LiquidationOrdered, MarkChanged
-from exchange.model.perpetual import FundingFixed, PaymentCause
-from exchange.model.record_store import RecordChanged
-from exchange.model.risk_event import TradeBusted, TradeCorrected, VariationSettled
-from exchange.model.shards import SUB_ACCOUNTS
-from exchange.model.stored_format import decode_stored
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.market.instrument import Account, Instrument
+from exchange.model.money.margin import LiquidationOrdered, MarkChanged
+from exchange.model.money.perpetual import FundingFixed, PaymentCause
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected, VariationSettled
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shards import SUB_ACCOUNTS
 from exchange.model.units import DAY_NS, NS_PER_S
+from exchange.model.versions.stored_format import decode_stored
 from exchange.services.runtime.native import FOLD
 from exchange.services.surveillance.detection import (
     anomaly,

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import Side
-from exchange.model.margin import MarkChanged
-from exchange.model.perpetual import RATE_SCALE, FundingFixed
-from exchange.model.risk_event import VariationSettled
+from exchange.model.money.margin import MarkChanged
+from exchange.model.money.perpetual import RATE_SCALE, FundingFixed
+from exchange.model.money.risk_event import VariationSettled
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS, NS_PER_S
 from exchange.services.surveillance.detection.state import BUY, KEPT, Act, Finding, Market, traded
 from exchange.services.surveillance.thresholds import Thresholds

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from exchange.model.enums import OptionType, Side
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.services.surveillance.detection.state import Act, Market, Trader
 
 DESKS_MAX = 8

@@ -8,8 +8,8 @@ from operator import attrgetter
 
 import msgspec
 
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import Side
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import NS_PER_S
 from exchange.services.surveillance.thresholds import HORIZON_S
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from exchange.client.messages import FeeSchedule
-from exchange.model.decimals import decimal_text
-from exchange.model.instrument import Account
-from exchange.model.payments import ASSETS
+from exchange.model.market.instrument import Account
+from exchange.model.money.payments import ASSETS
+from exchange.model.notation.decimals import decimal_text
 from exchange.rpc.translate.named import named_account, named_member
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance import shapes

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from aiohttp import web
 
 from exchange.errors import ClientFault
-from exchange.model.decimals import EXPONENT_MAX
+from exchange.model.notation.decimals import EXPONENT_MAX
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance import user_data
 from exchange.services.web.binance.account import account_of

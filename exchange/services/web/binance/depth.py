@@ -14,7 +14,7 @@ import msgspec
 
 from exchange.client import LocalBook
 from exchange.model.enums import Side
-from exchange.model.shard_transfer import ID_BITS
+from exchange.model.store.shard_transfer import ID_BITS
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.pairs import Pair, Pairs
 from exchange.services.web.binance.selection import Status, require_status

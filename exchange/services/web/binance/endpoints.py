@@ -12,8 +12,8 @@ from aiohttp import web
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.editions import default_of
 from exchange.model.units import NEVER_MS, NS_PER_MS, TIMESTAMP_MAX_NS
+from exchange.model.venue.editions import default_of
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance.errors import futures_problem, is_futures_path
 from exchange.services.web.binance.pairs import Pairs, Style

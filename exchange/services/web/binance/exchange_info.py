@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from exchange.model.decimals import decimal_places, decimal_text
-from exchange.model.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
+from exchange.model.notation.decimals import decimal_places, decimal_text
+from exchange.model.orders.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
 from exchange.model.units import PRICE_MAX
 from exchange.services.runtime import Permission
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint

@@ -9,8 +9,8 @@ import asyncio
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.model.decimals import decimal_text
-from exchange.model.risk import BASIS_POINTS, MARKET_COLLAR_BP, RETAIL_COLLAR_BP
+from exchange.model.money.risk import BASIS_POINTS, MARKET_COLLAR_BP, RETAIL_COLLAR_BP
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS, notional
 from exchange.rpc.translate.risk import account_limits_of
 from exchange.services.web.binance.account import account_of

@@ -12,10 +12,10 @@ from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.api.v1.common_pb2 import EXEC_TYPE_TRADE_CANCEL
 from exchange.api.v1.market_data_service_pb2 import ListTradesRequest
 from exchange.client.messages import ExecutionReport, Trade
-from exchange.model.decimals import INT64_MAX
+from exchange.model.notation.decimals import INT64_MAX
 from exchange.services.runtime import Permission
 from exchange.services.runtime.lookups import timestamp
-from exchange.services.runtime.order_history import OrderHistory
+from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns

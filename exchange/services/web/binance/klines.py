@@ -9,7 +9,7 @@ from itertools import groupby
 from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_UNSPECIFIED, Candle, CandleBasis
 from exchange.client import AsyncClient, ClientError
 from exchange.errors import invalid
-from exchange.feeds.candles import Bar, merged
+from exchange.feeds.market.candles import Bar, merged
 from exchange.model.units import NS_PER_MS, TIMESTAMP_MAX_NS
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.intervals import Interval

@@ -20,7 +20,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.feeds.records import Record, decode_record
+from exchange.feeds.refdata.records import Record, decode_record
 from exchange.services.runtime import Permission, Principal, Shard
 from exchange.services.web.binance import orders
 from exchange.services.web.binance.account import account_of

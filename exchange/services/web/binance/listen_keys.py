@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 
 from exchange.client import ClientError
-from exchange.feeds.records import UnreadableRecord
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.rpc.access.identities import Identities, hash_secret
 from exchange.services.runtime import Context, Principal
 from exchange.services.web.problems import Problem

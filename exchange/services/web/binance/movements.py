@@ -10,13 +10,13 @@ from contextlib import asynccontextmanager
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from exchange.client import ClientError, SeqNotAvailableError
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import OrderState, Trade
-from exchange.model.event_scan import kinds_of
-from exchange.model.margin import LiquidationOrdered
-from exchange.model.perpetual import LeverageChanged, MarginMoved
-from exchange.model.risk_event import CashAdjusted, PositionAdjusted, VariationSettled
-from exchange.model.shard_transfer import SHARD_OPERATOR
+from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.perpetual import LeverageChanged, MarginMoved
+from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, VariationSettled
+from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.services.runtime import Context, Shard
 
 SpotChange = CashAdjusted | PositionAdjusted | MarginMoved

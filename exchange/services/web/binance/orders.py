@@ -11,8 +11,8 @@ from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest, Ord
 from exchange.client import NotFoundError, RefusedError, cancel_order, new_id
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
-from exchange.model.identity import REUSE_ID, is_session_scope
-from exchange.model.retirement import DEFAULT_WINDOW
+from exchange.model.orders.identity import REUSE_ID, is_session_scope
+from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json
 from exchange.services.web.binance.order_shapes import (

@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 from exchange.api.v1.order_history_service_pb2 import DisplayTerms
 from exchange.client.messages import ExecutionReport, Order, Trade
 from exchange.errors import invalid
-from exchange.model.decimals import decimal_places, decimal_text
-from exchange.model.editions import default_of
 from exchange.model.enums import InstrumentStatus
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import decimal_places, decimal_text
 from exchange.model.units import NS_PER_MS
-from exchange.model.venue_settings import BINANCE_STRICT, SETTINGS
+from exchange.model.venue.editions import default_of
+from exchange.model.venue.venue_settings import BINANCE_STRICT, SETTINGS
 from exchange.services.runtime import Context
-from exchange.services.runtime.order_history import displayed
+from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.web.market.units import Market, Markets
 from exchange.services.web.problems import Problem
 

@@ -10,10 +10,10 @@ import msgspec
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.decimals import INT64_MAX, field_units, parse_units
 from exchange.model.enums import Side
-from exchange.model.order_limits import TRANCHES_MAX, WHOLE_BP
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import INT64_MAX, field_units, parse_units
+from exchange.model.notation.spelling import one_of
+from exchange.model.orders.order_limits import TRANCHES_MAX, WHOLE_BP
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX, notional
 from exchange.services.web.binance.endpoints import Caller
 from exchange.services.web.binance.errors import NOT_REQUIRED, UNSUPPORTED_COMBINATION, Refusal

@@ -7,7 +7,7 @@ import time
 
 from exchange.api.v1.market_product_service_pb2 import Candle, MarketStatistics
 from exchange.errors import invalid
-from exchange.feeds.candles import DAY, merged
+from exchange.feeds.market.candles import DAY, merged
 from exchange.model.units import NS_PER_S
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from exchange.model.perpetual import MarginMoved
-from exchange.model.risk_event import CashAdjusted
+from exchange.model.money.perpetual import MarginMoved
+from exchange.model.money.risk_event import CashAdjusted
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.runtime.shard import while_up

@@ -9,9 +9,9 @@ import msgspec
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client import RefusedError, UnavailableError, new_id
 from exchange.errors import invalid
-from exchange.model.currencies import MINOR_DECIMALS
-from exchange.model.decimals import decimal_text
-from exchange.model.payments import ASSETS, AssetTerms
+from exchange.model.money.payments import ASSETS, AssetTerms
+from exchange.model.notation.currencies import MINOR_DECIMALS
+from exchange.model.notation.decimals import decimal_text
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import shapes

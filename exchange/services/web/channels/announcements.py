@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.services.runtime import Permission
-from exchange.services.runtime.announcements import watch_announcements
+from exchange.services.runtime.peers.announcements import watch_announcements
 from exchange.services.web.decoding import Params
 from exchange.services.web.gateway import Call
 from exchange.services.web.streaming.protocol import Updates, channel

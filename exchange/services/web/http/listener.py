@@ -13,7 +13,7 @@ from aiohttp import web
 from aiohttp.http import HttpProcessingError
 
 from exchange.config.address import is_loopback
-from exchange.services.runtime.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import Counts
 from exchange.services.web.config import Config
 from exchange.services.web.http.proxies import Proxies
 from exchange.services.web.problems import Problem

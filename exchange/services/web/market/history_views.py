@@ -5,10 +5,10 @@ from __future__ import annotations
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.client import NotFoundError
 from exchange.model.enums import CancelReason, OrdStatus
-from exchange.model.identity import is_session_scope
+from exchange.model.orders.identity import is_session_scope
 from exchange.model.reject import RejectReason
-from exchange.model.shards import id_base, shard_number
-from exchange.services.runtime.order_history import OrderHistory, displayed
+from exchange.model.store.shards import id_base, shard_number
+from exchange.services.runtime.peers.order_history import OrderHistory, displayed
 from exchange.services.web.market.account_views import Fill, Order, fill_view, name_of, order_view
 from exchange.services.web.market.units import Market, Markets
 from exchange.services.web.problems import Problem

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import GetStatusResponse
-from exchange.feeds.lag import lag_events
+from exchange.feeds.readers.lag import lag_events
 from exchange.services.runtime import Context, Shard
 from exchange.services.web.config import Config
 from exchange.services.web.decoding import View

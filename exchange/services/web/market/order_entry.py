@@ -16,7 +16,7 @@ from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
 from exchange.model.reject import RejectReason
-from exchange.model.shards import shard_number
+from exchange.model.store.shards import shard_number
 from exchange.rpc.translate.status import REASONS
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows
 from exchange.services.runtime.shard import CLIENTS_CACHED

@@ -13,8 +13,8 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import new_id
 from exchange.errors import invalid
-from exchange.model.decimals import field_units
 from exchange.model.enums import OrdType, PegType, Side, StpMode, TimeInForce
+from exchange.model.notation.decimals import field_units
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params, choose, one_of

@@ -10,8 +10,8 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import market_product_service_pb2 as products
 from exchange.client import messages
 from exchange.client.feeds.local_book import Level
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import Phase, Side
+from exchange.model.notation.decimals import decimal_text
 from exchange.services.web.decoding import View
 from exchange.services.web.market.account_views import TRADE_STATUSES, name_of
 from exchange.services.web.market.units import Market, stamp_text, time_text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from exchange.model.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.runtime import Shard
 
 RECHECK_S = 1.0

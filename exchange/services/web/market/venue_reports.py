@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.client.messages import ExecutionReport
-from exchange.model.shards import id_base, shard_number
+from exchange.model.store.shards import id_base, shard_number
 from exchange.services.runtime import Context
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import UNSET, UnsetType
 
 from exchange.client import AsyncClient
-from exchange.model.decimals import field_units
+from exchange.model.notation.decimals import field_units
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission, allows

@@ -12,7 +12,7 @@ from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.client.shards.streams import SEQ_BITS
 from exchange.services.runtime import Permission
 from exchange.services.runtime.lookups import timestamp
-from exchange.services.runtime.order_history import OrderHistory
+from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.decoding import Id, Limit, Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import route

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.client.messages import MarginTerms
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import AssetClass
-from exchange.model.risk import AccountFlag, AccountLimits
+from exchange.model.money.risk import AccountFlag, AccountLimits
+from exchange.model.notation.decimals import decimal_text
 from exchange.rpc.translate.risk import account_limits_of
 from exchange.services.runtime import Permission
 from exchange.services.web.binance.account import PPM_DECIMALS, fee_schedules

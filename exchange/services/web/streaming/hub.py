@@ -13,7 +13,7 @@ from aiohttp import WSCloseCode, web
 
 from exchange.client import AsyncClient
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import Counts
 from exchange.services.web.config import Config
 from exchange.services.web.market.monitor import Monitor, is_any_live
 from exchange.services.web.problems import RETRIED, Problem, problem_of

@@ -10,10 +10,10 @@ import pytest
 
 from cli.inspection.first_difference import EventSpan, State, first_difference
 from exchange.engine.build import build_engine
-from exchange.feeds.history_range import range_digest
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.feeds.index.history_range import range_digest
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import EpochStarted
+from exchange.model.wire.codec import encode_command, encode_entry
 from storage.data_directory import DataDirectory
 from storage.event_layout import EventBatchRecord
 from tests.cli.conftest import Exctl, Up, run

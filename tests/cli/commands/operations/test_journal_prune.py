@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from exchange.errors import OperatorFault
-from exchange.model.codec import encode_command, encode_entry
 from exchange.model.command import CreateMember
-from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.node.data.open_data import ENGINE_VERSION_KEY
 from storage.data_directory import DataDirectory
 from tests.cli.conftest import run

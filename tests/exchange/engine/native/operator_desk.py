@@ -10,11 +10,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from exchange.model import auction_command as ac
 from exchange.model import command as c
-from exchange.model import risk_command as rc
-from exchange.model.corporate_action import ApplyExDate, SplitInstrument
-from exchange.model.dark import DarkRules, SetDarkRules
 from exchange.model.enums import (
     AssetClass,
     BreakerScope,
@@ -24,10 +20,20 @@ from exchange.model.enums import (
     Side,
     StpMode,
 )
-from exchange.model.instrument import Instrument
-from exchange.model.risk import AccountLimits, FeeSchedule, MemberLimits, Restriction, RiskReference
-from exchange.model.terms import OrderTerms
-from exchange.model.trading_rules import DayEnd, ScheduleStep, TradingRules, default_rules
+from exchange.model.market import auction_command as ac
+from exchange.model.market.corporate_action import ApplyExDate, SplitInstrument
+from exchange.model.market.dark import DarkRules, SetDarkRules
+from exchange.model.market.instrument import Instrument
+from exchange.model.market.trading_rules import DayEnd, ScheduleStep, TradingRules, default_rules
+from exchange.model.money import risk_command as rc
+from exchange.model.money.risk import (
+    AccountLimits,
+    FeeSchedule,
+    MemberLimits,
+    Restriction,
+    RiskReference,
+)
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import CASH_SCALE
 from tests.properties.special_trader import LOT, MIDDLE, TICK
 from tests.recorder import ABC

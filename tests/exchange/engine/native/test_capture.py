@@ -22,7 +22,7 @@ import pytest
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.capture import CaptureLost, HeldCapture
 from exchange.engine.port import NATIVE
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.bench.workload import PlainWorkload
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS

@@ -16,7 +16,6 @@ from exchange.engine.port import NATIVE
 from exchange.engine.reference.book.all_or_none import MET_AGAIN_MAX
 from exchange.engine.reference.book.availability import MET_MAX
 from exchange.engine.reference.dark.dark_cross import OWN_PASSED_MAX
-from exchange.model.codec import encode_command
 from exchange.model.command import (
     Command,
     CreateAccount,
@@ -34,7 +33,8 @@ from exchange.model.enums import (
     TrailUnit,
 )
 from exchange.model.event import Canceled, Expired, TermsChanged, Trade, Triggered
-from exchange.model.terms import OrderTerms
+from exchange.model.orders.terms import OrderTerms
+from exchange.model.wire.codec import encode_command
 from tests.dark_desk import SECOND_NS, dark_buy, dark_market, dark_sell
 from tests.effort import often
 from tests.exchange.engine.native.operator_desk import MEMBERS, OperatorDesk

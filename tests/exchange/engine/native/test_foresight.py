@@ -8,14 +8,14 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE, Foresight
-from exchange.model.auction_event import Uncrossed
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CancelOrder, CommandKind, EngageKillSwitch
 from exchange.model.enums import CancelReason, KillScope
 from exchange.model.event import AdminAccepted, AdminRejected, Canceled, Expired
+from exchange.model.market.auction_event import Uncrossed
+from exchange.model.orders.retirement import TradesRetired
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import TradesRetired
+from exchange.model.wire.codec import encode_command
 from tests.effort import often
 from tests.fuzz.course import Course
 from tests.fuzz.steps import Entry

@@ -11,7 +11,7 @@ import random
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES
-from exchange.model.risk_event import MarginCall
+from exchange.model.money.risk_event import MarginCall
 from exchange.sim import Market
 from tests.effort import often
 

@@ -9,8 +9,8 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
-from exchange.model.codec import encode_command
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
+from exchange.model.wire.codec import encode_command
 from tests.fuzz.steps import Entry
 from tests.fuzz.twins import Twins
 from tests.recorder import ABC, START_NS, buy, cancel

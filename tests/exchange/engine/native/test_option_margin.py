@@ -13,10 +13,10 @@ from msgspec.structs import replace
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.model.command import CreateInstrument
-from exchange.model.corporate_action import ExerciseOption
 from exchange.model.enums import AssetClass, ExerciseStyle, OptionType
-from exchange.model.instrument import OptionTerms
-from exchange.model.margin import (
+from exchange.model.market.corporate_action import ExerciseOption
+from exchange.model.market.instrument import OptionTerms
+from exchange.model.money.margin import (
     SCENARIO_FIFTHS,
     LiquidationOrdered,
     MarginTerms,
@@ -25,9 +25,9 @@ from exchange.model.margin import (
     SetMarks,
     SuppliedMark,
 )
-from exchange.model.risk import FeeSchedule
-from exchange.model.risk_command import SetFeeSchedule
-from exchange.model.transfer import Obligation, SetObligations
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.money.risk_command import SetFeeSchedule
+from exchange.model.money.transfer import Obligation, SetObligations
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from tests.effort import often
 from tests.exchange.engine.native.test_headroom import LIMITS, Twins

@@ -12,8 +12,6 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
-from exchange.model.auction_event import Indicative
-from exchange.model.codec import encode_command
 from exchange.model.command import (
     Command,
     CreateInstrument,
@@ -23,7 +21,9 @@ from exchange.model.command import (
     SetPhase,
 )
 from exchange.model.enums import OrderFlag, OrdType, Phase, Side, StpMode
-from exchange.model.risk_command import AdjustPosition, BustTrade
+from exchange.model.market.auction_event import Indicative
+from exchange.model.money.risk_command import AdjustPosition, BustTrade
+from exchange.model.wire.codec import encode_command
 from tests.fuzz.steps import Entry
 from tests.fuzz.twins import Twins
 from tests.recorder import ABC, START_NS, cancel, order, replace, sell, with_terms

@@ -13,8 +13,8 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
-from exchange.model.codec import encode_command, encode_entry
 from exchange.model.command import OpenSession
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.effort import often
 from tests.fuzz.course import COMMANDS_A_COURSE, Course, run_course
 from tests.fuzz.twins import Twins

@@ -12,12 +12,12 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE, REFERENCE
-from exchange.model.auction_command import SetSchedule
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import Phase
 from exchange.model.event import AdminRejected, Rejected
-from exchange.model.event_scan import kinds_of
-from exchange.model.trading_rules import ScheduleStep
+from exchange.model.market.auction_command import SetSchedule
+from exchange.model.market.trading_rules import ScheduleStep
 from tests.bench.risk_workload import RiskWorkload
 from tests.effort import often
 from tests.exchange.engine.native.operator_desk import MEMBERS, SECOND

@@ -12,7 +12,7 @@ import random
 import msgspec
 
 from exchange.model import command as c
-from exchange.model.codec import encode_command
+from exchange.model.wire.codec import encode_command
 from tests.exchange.engine.native.operator_desk import INSTRUMENTS, MEMBERS, SECOND, OperatorDesk
 from tests.properties.special_trader import SpecialTrader
 

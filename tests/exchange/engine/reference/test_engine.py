@@ -7,16 +7,16 @@ import xxhash
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.errors import OperatorFault
-from exchange.model.codec import (
+from exchange.model.command import CreateMember, EpochStarted
+from exchange.model.enums import TimeInForce
+from exchange.model.event import CommandIgnored, Expired
+from exchange.model.wire.codec import (
     COMMAND_NO_TIMER,
     BatchStatus,
     decode_batch,
     encode_command,
     encode_entry,
 )
-from exchange.model.command import CreateMember, EpochStarted
-from exchange.model.enums import TimeInForce
-from exchange.model.event import CommandIgnored, Expired
 from tests.recorder import START_NS, Recorder, buy, sell
 
 GTD = TimeInForce.GTD

@@ -18,14 +18,14 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.build import AUTO, build_engine
 from exchange.errors import ClientFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.session.codec_choice import BUILT_CODECS, build_codec
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch, Outcome
+from exchange.model.batches.excerpt import By, excerpts
 from exchange.model.event import MassCanceled, Trade
-from exchange.model.excerpt import By, excerpts
-from exchange.model.risk_command import BustTrade, CorrectTrade
-from exchange.model.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.rpc.translate.order_codec import (
     NATIVE,
     REPORTS_MAX,

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from exchange.config.node_config import OuchConfig
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.ouch_rig import Ouch, ouch_endpoint
 from tests.service_rig import venue
 

@@ -7,12 +7,12 @@ from collections import Counter
 
 import pytest
 
-from exchange.feeds.directory import Directory
-from exchange.feeds.soupbintcp import SoupError
+from exchange.feeds.readers.soupbintcp import SoupError
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch.messages import Port
 from exchange.gateway.ouch.reports import Reports
 from exchange.gateway.ouch.requests import Requests
-from exchange.model.codec import decode_command, decode_command_record
+from exchange.model.wire.codec import decode_command, decode_command_record
 from exchange.sim import Market
 from tests.ouch_rig import cancel, decode, enter, modify, replace
 

@@ -11,10 +11,10 @@ from exchange.client import instrument
 from exchange.config.node_config import CpuConfig, LimitsConfig
 from exchange.engine.build import BUILT_ENGINES
 from exchange.errors import Overloaded
-from exchange.feeds import soupbintcp
+from exchange.feeds.readers import soupbintcp
 from exchange.gateway.ouch import connection, open_orders, stream
-from exchange.model.editions import NEWEST_EDITION
 from exchange.model.event import Accepted
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.node.market.member_rates import MemberRates
 from replication.local_log import LocalLog
 from tests.ouch_rig import cancel, decode, enter, frame, login, modify, replace

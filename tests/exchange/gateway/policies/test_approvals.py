@@ -6,7 +6,7 @@ import pytest
 
 from cli.commands.access.approval import KINDS
 from cli.local.demo_derivatives import mid_month
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.policies.approval_sentences import sentence
 from exchange.rpc.catalogue import all_rpcs, request_for
 from tests.exchange.services.audit.rig import exctl

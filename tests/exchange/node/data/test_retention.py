@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from exchange.config.node_config import RetentionConfig
-from exchange.model.codec import encode_entry
+from exchange.model.wire.codec import encode_entry
 from exchange.node.data.retention import DAY_NS, first_kept, first_needed
 from storage.data_directory import DataDirectory
 

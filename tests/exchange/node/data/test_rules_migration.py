@@ -8,7 +8,7 @@ import pytest
 
 from exchange.config.node_config import NodeConfig
 from exchange.engine.port import PositionView
-from exchange.model.engine_version import ENGINE_VERSION
+from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.node.data.open_data import ENGINE_VERSION_KEY, open_data
 from exchange.node.data.rules_migration import Upgrade, upgrade
 from storage.data_directory import DataDirectory

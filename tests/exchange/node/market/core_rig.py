@@ -9,10 +9,10 @@ from typing import Any, Self
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
-from exchange.feeds.history import History
-from exchange.model.batch import Outcome
-from exchange.model.codec import encode_command
+from exchange.feeds.index.history import History
+from exchange.model.batches.batch import Outcome
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
+from exchange.model.wire.codec import encode_command
 from exchange.node.market.alarms import Alarms
 from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.snapshot_pace import SnapshotPace

@@ -13,8 +13,8 @@ from exchange.client import AsyncClient, OverloadedError
 from exchange.client.orders.commands import new_order
 from exchange.config.node_config import NodeConfig
 from exchange.errors import Overloaded
-from exchange.model.codec import encode_command
-from exchange.model.retirement import IdWindow, SetIdWindow
+from exchange.model.orders.retirement import IdWindow, SetIdWindow
+from exchange.model.wire.codec import encode_command
 from exchange.node.market import capacity
 from exchange.node.market.memory_gate import SPARE_COMMANDS, MemoryGate
 from exchange.node.market.memory_limits import MemoryLimit

@@ -15,10 +15,9 @@ from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import ClientFault, NotLeader, NotServing, Overloaded
-from exchange.feeds import history
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch, Outcome
-from exchange.model.codec import encode_command
+from exchange.feeds.index import history
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.command import (
     CloseSession,
     CreateInstrument,
@@ -28,6 +27,7 @@ from exchange.model.command import (
     Resume,
 )
 from exchange.model.event import Accepted, AdminAccepted, PhaseChanged, Trade
+from exchange.model.wire.codec import encode_command
 from exchange.node.market.snapshot_pace import SMALL_BYTES
 from exchange.rpc.ports import SnapshotResult
 from exchange.sequencer.sequencer import Bounds

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from exchange.engine.port import REFERENCE
-from exchange.feeds.history import History
-from exchange.model.batch import EventBatch
+from exchange.feeds.index.history import History
+from exchange.model.batches.batch import EventBatch
 from exchange.node.market import engine_recovery
 from storage.data_directory import DataDirectory
 from storage.event_layout import EventBatchRecord

@@ -14,8 +14,8 @@ from exchange.api.v1.clearing_service_pb2 import GetStatementRequest
 from exchange.client import instrument
 from exchange.client.away_fill import AwayFill
 from exchange.client.messages import AccountLimits, Instrument
-from exchange.model.editions import NEWEST_EDITION
-from exchange.model.rules_version import RULES_9
+from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.algos.execution.costs import analyse
 from exchange.services.algos.execution.parent import Parent

@@ -15,7 +15,7 @@ from exchange.rpc.access import access_log
 from exchange.services.audit import recorder
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.search import KINDS, Search
-from exchange.services.runtime import access_events
+from exchange.services.runtime.access import access_events
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually

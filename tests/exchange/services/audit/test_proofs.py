@@ -9,10 +9,10 @@ import pytest
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from exchange.feeds.directory import Directory
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_batch, encode_event
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.event import TradingDayChanged
+from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.services.audit import merkle, proofs
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.heads import NotAuthentic

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from tests.exchange.services.clearing.rig import open_desk
 

@@ -13,7 +13,7 @@ from aiohttp.test_utils import RawTestServer
 from aiosmtpd.smtp import SMTP
 
 from exchange.api.v1.risk_service_pb2 import FeeSchedule
-from exchange.services.runtime.webhooks import Signer
+from exchange.services.runtime.outbound.webhooks import Signer
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.service_rig import refusal
 from tests.waiting import eventually

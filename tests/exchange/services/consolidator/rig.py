@@ -9,7 +9,7 @@ from importlib import import_module
 import pytest
 
 from exchange.services.consolidator.config import FeedConfig
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 from tests.conformance.judges import judge_python
 from tests.waiting import eventually
 

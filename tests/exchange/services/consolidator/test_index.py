@@ -17,7 +17,7 @@ from exchange.services.consolidator.index import ANCHOR_S, weighted_median
 from exchange.services.consolidator.market import Market
 from exchange.services.consolidator.sources import TRADES_KEPT, Source, Tape
 from exchange.services.runtime.definition import choose_services
-from exchange.services.runtime.outside_venue import OutsideVenue
+from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 from exchange.services.runtime.settings import make_plan
 from tests.exchange.services.consolidator.rig import settings
 

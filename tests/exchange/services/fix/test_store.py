@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 
 from exchange.services.fix.store import CHECKPOINT_AFTER, MIGRATIONS, SessionStore, TakenOverError
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 from tests.conformance.postgres import postgres
 from tests.waiting import eventually
 

@@ -10,12 +10,12 @@ import pytest
 
 from exchange.engine.build import build_engine
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import DAY, HOUR, MINUTE, SECOND
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.candles import DAY, HOUR, MINUTE, SECOND
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession
-from exchange.model.corporate_action import SplitInstrument
-from exchange.model.risk_command import BustTrade, CorrectTrade
+from exchange.model.market.corporate_action import SplitInstrument
+from exchange.model.money.risk_command import BustTrade, CorrectTrade
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.history import writer as writer_module
 from exchange.services.history.export import export
@@ -23,10 +23,10 @@ from exchange.services.history.sql import Selection, database
 from exchange.services.history.writer import HistoryWriter
 from exchange.services.marketdata.products import Products, ProductState
 from exchange.services.marketdata.tape import SCHEMA, Tape
+from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.archive import Archive, NotStored
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
 from exchange.services.runtime.history.files import LocalFiles
-from exchange.services.runtime.local_cache import LocalCache
 from tests.exchange.feeds.random_market import random_batches
 from tests.exchange.services.history.expected_candles import aggregated, stored_candles
 from tests.recorder import ABC, START_NS, Recorder, buy, sell

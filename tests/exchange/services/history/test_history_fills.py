@@ -9,12 +9,12 @@ import pytest
 from msgspec.structs import replace
 
 from exchange.errors import OperatorFault
-from exchange.feeds.candles import MINUTE
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.candles import MINUTE
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import UpdateInstrument
-from exchange.model.instrument import mask_of
-from exchange.model.risk import FeeSchedule
-from exchange.model.risk_command import BustTrade, SetFeeSchedule
+from exchange.model.market.instrument import mask_of
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.money.risk_command import BustTrade, SetFeeSchedule
 from exchange.services.history.dbn import DbnOptions
 from exchange.services.history.export import export, export_definitions
 from exchange.services.history.sql import Selection, database

@@ -10,7 +10,7 @@ import pytest
 
 from exchange.api.v1 import history_service_pb2 as pb
 from exchange.client import ClientError
-from exchange.feeds.candles import SECOND
+from exchange.feeds.market.candles import SECOND
 from exchange.services.history import service
 from exchange.services.runtime.history.files import LocalFiles, history_api
 from tests import flow_replay, real_flow

@@ -11,7 +11,7 @@ from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
 from exchange.services.identity.config import AmlConfig
 from exchange.services.identity.kyc.transfers import finding
-from exchange.services.runtime.webhooks import Signer
+from exchange.services.runtime.outbound.webhooks import Signer
 from tests.conformance.postgres import postgres
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import refusal

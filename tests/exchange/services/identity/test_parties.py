@@ -9,7 +9,7 @@ import pytest
 
 from exchange.api.v1.party_service_pb2 import ListPartiesRequest, Party
 from exchange.services.identity.parties.checks import merged
-from exchange.services.runtime.parties import load_parties
+from exchange.services.runtime.peers.parties import load_parties
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import refusal, venue
 

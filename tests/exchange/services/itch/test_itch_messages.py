@@ -6,13 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from exchange.engine.build import build_engine
-from exchange.feeds.order_queues import CHANGE, unpack_changes
-from exchange.feeds.public_market import MarketImage
-from exchange.model.batch import EventBatch
+from exchange.feeds.market.order_queues import CHANGE, unpack_changes
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession, OpenSession, SetPhase
 from exchange.model.enums import Phase, TimeInForce
-from exchange.model.matching_rules import MatchingRules, SetIpo, SetMatchingRules
-from exchange.model.nasdaq_limits import FIELD_MAX, refusal
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.notation.nasdaq_limits import FIELD_MAX, refusal
 from exchange.services.itch.config import Content
 from exchange.services.itch.decode import decode
 from exchange.services.itch.mold import split_messages

@@ -18,11 +18,11 @@ from confluent_kafka import Consumer, TopicPartition
 from msgspec.structs import replace
 
 from exchange.errors import OperatorFault
-from exchange.feeds.directory import Directory
-from exchange.feeds.records import Record, Records
-from exchange.model.batch import EventBatch
-from exchange.model.risk import FeeSchedule
-from exchange.model.risk_command import BustTrade, CorrectTrade, SetFeeSchedule
+from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import Record, Records
+from exchange.model.batches.batch import EventBatch
+from exchange.model.money.risk import FeeSchedule
+from exchange.model.money.risk_command import BustTrade, CorrectTrade, SetFeeSchedule
 from exchange.services.kafka import service
 from exchange.services.kafka.checkpoint import Destination, starting_position
 from exchange.services.kafka.records import TOPICS

@@ -8,10 +8,10 @@ from fractions import Fraction
 import pytest
 
 from exchange.client import ClientError, Terms, instrument
-from exchange.feeds.adjustments import adjusted, adjustment_record
-from exchange.feeds.candles import bar_of
+from exchange.feeds.market.adjustments import adjusted, adjustment_record
+from exchange.feeds.market.candles import bar_of
+from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.enums import BreakerScope, OrderFlag, Phase
-from exchange.model.event_scan import NATIVE_SCAN
 from exchange.services.marketdata import service
 from tests.service_rig import venue
 from tests.waiting import eventually

@@ -16,14 +16,14 @@ from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
 from exchange.client import NotFoundError, cancel_order, new_order
 from exchange.client.messages import FeeSchedule, Instrument
 from exchange.config.node_config import LimitsConfig
-from exchange.model.identity import session_scope
-from exchange.model.order_record import ORDER_STATE
-from exchange.model.order_state import OrderState
+from exchange.model.orders.identity import session_scope
+from exchange.model.orders.order_record import ORDER_STATE
+from exchange.model.orders.order_state import OrderState
 from exchange.services.orders import paging, retention
 from exchange.services.orders.config import Config
 from exchange.services.orders.records import Record, decode, done, encode
-from exchange.services.runtime import order_history
 from exchange.services.runtime.lookups import timestamp
+from exchange.services.runtime.peers import order_history
 from tests.exchange.services.web.test_binance import padded, signed
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually

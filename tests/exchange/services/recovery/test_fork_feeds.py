@@ -9,12 +9,12 @@ from contextlib import aclosing, closing
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from exchange.model.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.fix.application.executions import Executions
 from exchange.services.itch.decode import decode
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
-from exchange.services.runtime.checkpoint import read_checkpoint
+from exchange.services.runtime.state.checkpoint import read_checkpoint
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.kafka.test_kafka import consume, mock  # noqa: F401 - a fixture
 from tests.exchange.services.recovery.records import in_engine, notices, trades

@@ -8,7 +8,7 @@ import pytest
 import sqlalchemy as sa
 
 from exchange.client import ClientError
-from exchange.model.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.audit import recorder
 from exchange.services.history import writer

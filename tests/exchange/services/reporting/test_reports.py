@@ -11,7 +11,7 @@ from lxml import etree
 
 from exchange.client import instrument
 from exchange.model.enums import OrderFlag
-from exchange.model.identifiers import is_lei
+from exchange.model.notation.identifiers import is_lei
 from tests.conformance.judges import public_data
 from tests.exchange.services.audit.rig import exctl, trade
 from tests.service_rig import venue

@@ -16,12 +16,13 @@ from cli.local.ports import free_ports
 from exchange.api.v1 import runtime_service_pb2
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.errors import OperatorFault
-from exchange.gateway.services import runtime_servicer
-from exchange.services.runtime import Service, process
-from exchange.services.runtime.host import ServiceHost
-from exchange.services.runtime.progress import ProgressWatch
+from exchange.gateway.services.runtime import runtime_servicer
+from exchange.services.runtime import Service
+from exchange.services.runtime.hosting import process
+from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.hosting.progress import ProgressWatch
 from exchange.services.runtime.settings import make_plan
-from exchange.services.runtime.store_errors import CannotOpenStore
+from exchange.services.runtime.state.store_errors import CannotOpenStore
 from tests.conformance.postgres import postgres
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.runtime.test_runtime import create_tape, cross, idle

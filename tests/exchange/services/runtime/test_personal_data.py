@@ -11,7 +11,7 @@ from exchange.errors import OperatorFault
 from exchange.services.identity import schema
 from exchange.services.runtime import personal_data
 from exchange.services.runtime.settings import Settings
-from exchange.services.runtime.store import Store
+from exchange.services.runtime.state.store import Store
 
 PARTIES = [(n // 2, f"role{n}", b"Quillfeather %d" % n) for n in range(5)]
 NOTE = "Quillfeather é"

@@ -6,10 +6,10 @@ from contextlib import closing
 
 import pytest
 
-from exchange.services.runtime import shared_memory
 from exchange.services.runtime.definition import service_names
-from exchange.services.runtime.roles import CONSUMERS, assign_roles
-from exchange.services.runtime.shared_memory import SharedBuckets, SharedCounts, SharedMemory
+from exchange.services.runtime.hosting.roles import CONSUMERS, assign_roles
+from exchange.services.runtime.ipc import shared_memory
+from exchange.services.runtime.ipc.shared_memory import SharedBuckets, SharedCounts, SharedMemory
 
 
 @pytest.mark.parametrize(("cores", "consumers"), [(1, 1), (2, 1), (4, 2), (8, 4), (64, 4)])

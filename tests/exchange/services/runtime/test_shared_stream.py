@@ -6,9 +6,10 @@ import asyncio
 
 import pytest
 
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
-from exchange.model.event_scan import kinds_of
-from exchange.services.runtime import Service, shared_stream
+from exchange.services.runtime import Service
+from exchange.services.runtime.link import shared_stream
 from tests.service_rig import venue
 from tests.waiting import eventually
 

@@ -9,8 +9,9 @@ import pytest
 from aiohttp import test_utils, web
 
 from exchange.errors import OperatorFault, Overloaded
-from exchange.services.runtime import Service, webhooks
-from exchange.services.runtime.webhooks import Webhooks, check_url
+from exchange.services.runtime import Service
+from exchange.services.runtime.outbound import webhooks
+from exchange.services.runtime.outbound.webhooks import Webhooks, check_url
 from tests.service_rig import venue
 from tests.waiting import eventually
 

@@ -10,8 +10,8 @@ from decimal import Decimal
 
 from exchange.model.command import UpdateAccount
 from exchange.model.enums import OptionType
-from exchange.model.identity import MAKE_INDEPENDENT
-from exchange.model.instrument import OptionTerms
+from exchange.model.market.instrument import OptionTerms
+from exchange.model.orders.identity import MAKE_INDEPENDENT
 from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market

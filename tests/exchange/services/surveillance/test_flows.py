@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from exchange.errors import OperatorFault
-from exchange.feeds.directory import Directory
+from exchange.feeds.refdata.directory import Directory
 from exchange.files.documents import load
 from exchange.services.surveillance import training
 from exchange.services.surveillance.cases import alert_message

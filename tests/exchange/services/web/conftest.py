@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.web_rig import web_venue
 
 

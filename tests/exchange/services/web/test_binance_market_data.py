@@ -10,8 +10,8 @@ import pytest
 
 from exchange.api.v1.market_product_service_pb2 import Candle
 from exchange.api.v1.order_history_service_pb2 import DisplayTerms
-from exchange.feeds.candles import Bar
-from exchange.services.runtime.order_history import displayed
+from exchange.feeds.market.candles import Bar
+from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.web.binance import klines
 from exchange.services.web.binance.intervals import Interval
 from exchange.services.web.binance.pairs import Pair, Style

@@ -8,7 +8,7 @@ from decimal import Decimal
 from fractions import Fraction
 
 from exchange.client import decimal_price
-from exchange.feeds.adjustments import adjustment_record
+from exchange.feeds.market.adjustments import adjustment_record
 from tests.web_rig import pick, web_venue
 
 

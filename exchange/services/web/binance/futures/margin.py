@@ -11,8 +11,8 @@ import msgspec
 from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.client import ClientError
 from exchange.errors import invalid
-from exchange.model.decimals import field_units
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import field_units
+from exchange.model.notation.spelling import one_of
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission

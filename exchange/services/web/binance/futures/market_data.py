@@ -13,15 +13,15 @@ import msgspec
 from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_INDEX, CANDLE_BASIS_MARK
 from exchange.errors import invalid
-from exchange.model.decimals import decimal_places, decimal_text
-from exchange.model.order_limits import CONTINGENT_MAX
-from exchange.model.perpetual import (
+from exchange.model.money.perpetual import (
     OPEN_ORDERS_MAX,
     RATE_DECIMALS,
     RATE_SCALE,
     PerpetualTerms,
 )
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import decimal_places, decimal_text
+from exchange.model.notation.spelling import one_of
+from exchange.model.orders.order_limits import CONTINGENT_MAX
 from exchange.model.units import NS_PER_MS, NS_PER_S
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import depth, klines

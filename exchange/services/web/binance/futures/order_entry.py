@@ -13,7 +13,7 @@ from exchange.client import ClientError
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import OrderFlag, Side
-from exchange.model.spelling import one_of
+from exchange.model.notation.spelling import one_of
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint

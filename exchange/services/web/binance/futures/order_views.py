@@ -8,8 +8,8 @@ from __future__ import annotations
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client.messages import Order
-from exchange.model.decimals import decimal_text
 from exchange.model.enums import OrderFlag, OrdType
+from exchange.model.notation.decimals import decimal_text
 from exchange.services.web.binance import order_shapes
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.order_shapes import (

@@ -13,8 +13,8 @@ from exchange.api.v1.order_history_service_pb2 import ListOrderHistoryRequest, O
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
-from exchange.model.decimals import INT64_MAX
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import INT64_MAX
+from exchange.model.notation.spelling import one_of
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import history

@@ -7,9 +7,9 @@ from typing import Any, Literal
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.decimals import field_units
 from exchange.model.enums import Side
-from exchange.model.spelling import one_of
+from exchange.model.notation.decimals import field_units
+from exchange.model.notation.spelling import one_of
 from exchange.services.web.binance.endpoints import Json, Moment, start_ns
 from exchange.services.web.binance.errors import (
     Refusal,

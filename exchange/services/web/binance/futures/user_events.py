@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.client.messages import ExecutionReport
-from exchange.model.perpetual import LeverageChanged, MarginMoved, PaymentCause
-from exchange.model.risk_event import VariationSettled
+from exchange.model.money.perpetual import LeverageChanged, MarginMoved, PaymentCause
+from exchange.model.money.risk_event import VariationSettled
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime.shard import while_up
 from exchange.services.web.binance.account import account_of, own_account

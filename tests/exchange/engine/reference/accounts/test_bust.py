@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from exchange.model import risk_event as re
 from exchange.model.command import CloseSession
 from exchange.model.enums import AssetClass
-from exchange.model.risk_command import BustTrade
+from exchange.model.money import risk_event as re
+from exchange.model.money.risk_command import BustTrade
 from tests.recorder import ABC, HORIZON_NS, buy, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk
 

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from exchange.model.command import CloseSession, OpenSession
-from exchange.model.corporate_action import ApplyExDate
 from exchange.model.enums import OrderFlag, TimeInForce
+from exchange.model.market.corporate_action import ApplyExDate
 from tests.recorder import ABC, buy, sell
 from tests.risk_desk import risk_desk
 

@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from exchange.model.command import CloseSession, OpenSession, UpdateInstrument
-from exchange.model.corporate_action import SplitInstrument
 from exchange.model.event import InstrumentChanged
-from exchange.model.instrument import mask_of
-from exchange.model.risk import AccountType
+from exchange.model.market.corporate_action import SplitInstrument
+from exchange.model.market.instrument import mask_of
+from exchange.model.money.risk import AccountType
 from tests.recorder import ABC, buy, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk
 

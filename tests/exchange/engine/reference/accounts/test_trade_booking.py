@@ -8,9 +8,9 @@ import pytest
 from exchange.engine.reference.accounts.fees import fee_of
 from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.risk.risk_books import Holding
-from exchange.model import risk_event as re
 from exchange.model.command import CloseSession, OpenSession, UpdateInstrument
 from exchange.model.enums import AssetClass
+from exchange.model.money import risk_event as re
 from exchange.model.units import cash_scale
 from tests.recorder import ABC, buy, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk

@@ -6,13 +6,13 @@ import msgspec
 import pytest
 
 from exchange.engine.reference.snapshot.canonical import decode_state
-from exchange.model import auction_event as ae
-from exchange.model.auction_command import SetTradingRules
 from exchange.model.command import CancelOrder, SetPhase, UpdateInstrument
 from exchange.model.enums import OrdType, Phase
 from exchange.model.event import Event, PhaseChanged
-from exchange.model.instrument import mask_of
-from exchange.model.trading_rules import default_rules
+from exchange.model.market import auction_event as ae
+from exchange.model.market.auction_command import SetTradingRules
+from exchange.model.market.instrument import mask_of
+from exchange.model.market.trading_rules import default_rules
 from tests.recorder import ABC, Recorder, buy, cancel, sell
 
 CALL, CONTINUOUS = Phase.VOLATILITY_AUCTION.value, Phase.CONTINUOUS.value

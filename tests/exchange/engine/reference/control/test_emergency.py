@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.auction_command import SetSchedule
-from exchange.model.auction_event import ScheduleChanged
 from exchange.model.command import OpenSession, ReleaseKillSwitch, SessionOpened
 from exchange.model.enums import KillScope, Phase
-from exchange.model.risk_command import EmergencyClose
-from exchange.model.risk_event import EmergencyClosed
-from exchange.model.trading_rules import ScheduleStep
+from exchange.model.market.auction_command import SetSchedule
+from exchange.model.market.auction_event import ScheduleChanged
+from exchange.model.market.trading_rules import ScheduleStep
+from exchange.model.money.risk_command import EmergencyClose
+from exchange.model.money.risk_event import EmergencyClosed
 from tests.recorder import buy, sell
 from tests.risk_desk import RiskDesk, risk_desk
 

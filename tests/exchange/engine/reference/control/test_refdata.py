@@ -21,7 +21,7 @@ from exchange.model.command import (
 )
 from exchange.model.enums import Phase, Standing
 from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
-from exchange.model.instrument import Account, Instrument, Member
+from exchange.model.market.instrument import Account, Instrument, Member
 from tests.recorder import ABC, Recorder, buy
 
 

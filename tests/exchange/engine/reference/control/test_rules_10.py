@@ -8,10 +8,10 @@ from msgspec.structs import replace as changed
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.model.enums import OrdType
 from exchange.model.event import CancelRejected, CommandIgnored, Rejected, Replaced
-from exchange.model.margin import MarginTerms, SetMarginTerms
+from exchange.model.money.margin import MarginTerms, SetMarginTerms
+from exchange.model.money.risk import AccountType
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk import AccountType
-from exchange.model.rules_version import RULES_9, RULES_10, ActivateRules
+from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules
 from tests.recorder import ABC, buy, replace, sell, with_terms
 from tests.risk_desk import RiskDesk
 

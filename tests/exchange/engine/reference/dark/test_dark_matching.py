@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.dark.dark_book import has_fitting_pair
 from exchange.model import command as c
-from exchange.model.auction_command import SetTradingRules
 from exchange.model.enums import OrderFlag, Phase, StpMode, TimeInForce
 from exchange.model.event import Trade
-from exchange.model.terms import OrderTerms
-from exchange.model.trading_rules import default_rules
+from exchange.model.market.auction_command import SetTradingRules
+from exchange.model.market.trading_rules import default_rules
+from exchange.model.orders.terms import OrderTerms
 from tests.dark_desk import dark_buy, dark_market, dark_sell, set_rules
 from tests.recorder import ABC, Recorder, buy, cancel, replace, sell, with_terms
 

@@ -9,16 +9,16 @@ import pytest
 
 from exchange.engine.build import build_engine
 from exchange.model import command as c
-from exchange.model.dark import (
+from exchange.model.enums import InstrumentStatus, KillScope, OrderFlag, OrdType, Phase, TimeInForce
+from exchange.model.market.dark import (
     MIN_BLOCK_QTY,
     DarkIndication,
     SetDarkRules,
     default_dark_rules,
 )
-from exchange.model.enums import InstrumentStatus, KillScope, OrderFlag, OrdType, Phase, TimeInForce
+from exchange.model.money.risk_command import EmergencyClose
+from exchange.model.orders.terms import ChangedTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.risk_command import EmergencyClose
-from exchange.model.terms import ChangedTerms
 from exchange.model.units import QTY_MAX
 from tests.dark_desk import DARK, SECOND_NS, dark_buy, dark_market, dark_sell, rules, set_rules
 from tests.recorder import ABC, Recorder, buy, cancel, replace, sell, with_terms

@@ -6,9 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from exchange.engine.build import build_engine
-from exchange.model.auction_command import SetDayEnds
-from exchange.model.batch import EventBatch
-from exchange.model.codec import encode_command, encode_entry
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import (
     CancelOrder,
     CreateAccount,
@@ -18,15 +16,22 @@ from exchange.model.command import (
 )
 from exchange.model.enums import OrdStatus, Side, StpMode, TimeInForce
 from exchange.model.event import Accepted, Canceled, CancelRejected, Rejected, Repeated, Trade
-from exchange.model.identity import EARLIER_IDS_MAX, MAKE_INDEPENDENT, REUSE_ID, session_scope
-from exchange.model.record_store import PutRecord
+from exchange.model.market.auction_command import SetDayEnds
+from exchange.model.market.trading_rules import DayEnd
+from exchange.model.money.risk import MemberLimits
+from exchange.model.money.risk_command import BustTrade, CorrectTrade, SetMemberLimits
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.orders.identity import (
+    EARLIER_IDS_MAX,
+    MAKE_INDEPENDENT,
+    REUSE_ID,
+    session_scope,
+)
+from exchange.model.orders.retirement import IdWindow, RetiredRetry, SetIdWindow
 from exchange.model.reject import RejectReason as R
-from exchange.model.retirement import IdWindow, RetiredRetry, SetIdWindow
-from exchange.model.risk import MemberLimits
-from exchange.model.risk_command import BustTrade, CorrectTrade, SetMemberLimits
-from exchange.model.risk_event import TradeBusted, TradeCorrected
-from exchange.model.shard_transfer import ExportSymbol, ImportSymbol
-from exchange.model.trading_rules import DayEnd
+from exchange.model.store.record_store import PutRecord
+from exchange.model.store.shard_transfer import ExportSymbol, ImportSymbol
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.node_rig import STOCK
 from tests.recorder import START_NS, buy, sell
 

@@ -16,7 +16,7 @@ from exchange.model.command import (
 )
 from exchange.model.enums import OrderFlag, Standing, StpMode, TimeInForce
 from exchange.model.event import CancelRejected, Replaced
-from exchange.model.instrument import Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.units import QTY_MAX
 from tests.recorder import ABC, Recorder, buy, cancel, replace, sell
 

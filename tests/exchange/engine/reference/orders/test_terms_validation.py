@@ -12,8 +12,8 @@ from exchange.engine.reference.orders.terms_validation import EXCLUDED, FEATURES
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrderFlag, OrdType, TimeInForce
 from exchange.model.event import Rejected
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.terms import NO_TERMS, OrderTerms
 from exchange.model.units import PRICE_MAX, QTY_MAX
 from tests.recorder import ABC, Recorder, buy, sell, with_terms
 

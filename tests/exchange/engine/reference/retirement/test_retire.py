@@ -8,13 +8,13 @@ from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.model import event as e
 from exchange.model.command import CancelOrder, CloseSession, EpochStarted, OpenSession
 from exchange.model.enums import OrdStatus, TimeInForce
-from exchange.model.identity import former_id_key, id_key
+from exchange.model.money.risk_command import BustTrade
+from exchange.model.money.risk_event import TradeBusted
+from exchange.model.orders.identity import former_id_key, id_key
+from exchange.model.orders.retirement import IdWindow, RetiredRetry, SetIdWindow
 from exchange.model.reject import RejectReason
-from exchange.model.retirement import IdWindow, RetiredRetry, SetIdWindow
-from exchange.model.risk_command import BustTrade
-from exchange.model.risk_event import TradeBusted
-from exchange.model.rules_version import ActivateRules, RulesActivated
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import ActivateRules, RulesActivated
 from tests.effort import often
 from tests.recorder import Recorder, buy, cancel, sell
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from exchange.model.risk import (
+from exchange.model.money.risk import (
     BASIS_POINTS,
     AccountLimits,
     FeeSchedule,
@@ -14,7 +14,7 @@ from exchange.model.risk import (
     Restriction,
     RiskReference,
 )
-from exchange.model.risk_command import AdjustCash, AdjustPosition, Restrict
+from exchange.model.money.risk_command import AdjustCash, AdjustPosition, Restrict
 from tests.risk_desk import DEPOSIT, RiskDesk, risk_desk
 
 

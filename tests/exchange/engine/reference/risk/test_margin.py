@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import build_engine
-from exchange.model import risk_event as re
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
 from exchange.model.command import Halt, Resume
-from exchange.model.risk import AccountType, MarginCallStatus
+from exchange.model.money import risk_event as re
+from exchange.model.money.risk import AccountType, MarginCallStatus
 from tests.recorder import buy, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk
 

@@ -9,7 +9,7 @@ import pytest
 
 from exchange.model.command import CloseSession, OpenSession, SessionOpened
 from exchange.model.enums import AssetClass, OrdType, TimeInForce
-from exchange.model.risk import AccountFlag, AccountType
+from exchange.model.money.risk import AccountFlag, AccountType
 from exchange.model.units import CASH_SCALE
 from tests.recorder import ABC, buy, replace, sell
 from tests.risk_desk import UNIT, RiskDesk, risk_desk

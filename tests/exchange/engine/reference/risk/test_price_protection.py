@@ -9,7 +9,7 @@ import pytest
 
 from exchange.engine.reference.snapshot.canonical import decode_state
 from exchange.model.enums import OrdType, PegType
-from exchange.model.risk import AccountType
+from exchange.model.money.risk import AccountType
 from tests.recorder import ABC, buy, sell, with_terms
 from tests.risk_desk import RiskDesk, risk_desk
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.model.record_store import PutRecord
-from exchange.model.retirement import IdWindow, RetiredRetry, SetIdWindow
-from exchange.model.risk_command import AdjustCash, BustTrade
-from exchange.model.shard_transfer import MoveFunds, SetShardNumber
+from exchange.model.money.risk_command import AdjustCash, BustTrade
+from exchange.model.orders.retirement import IdWindow, RetiredRetry, SetIdWindow
+from exchange.model.store.record_store import PutRecord
+from exchange.model.store.shard_transfer import MoveFunds, SetShardNumber
 from tests.exchange.engine.reference.shards.shard_engines import Shard
 from tests.recorder import buy, cancel, sell
 

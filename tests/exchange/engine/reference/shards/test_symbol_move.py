@@ -7,23 +7,23 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from exchange.feeds.order_queues import OrderQueues, unpack_changes
+from exchange.feeds.market.order_queues import OrderQueues, unpack_changes
 from exchange.ledger.ledger import Ledger
 from exchange.model import command as c
-from exchange.model.batch import EventBatch
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.enums import InstrumentStatus, KillScope, OrderFlag, OrdType, Phase, TimeInForce
-from exchange.model.event_scan import NATIVE_SCAN
-from exchange.model.record_store import DeleteRecord, PutRecord
-from exchange.model.retirement import IdWindow, SetIdWindow
-from exchange.model.risk import AccountLimits, Restriction
-from exchange.model.risk_command import (
+from exchange.model.money.risk import AccountLimits, Restriction
+from exchange.model.money.risk_command import (
     AdjustCash,
     BustTrade,
     Restrict,
     SetAccountLimits,
     Unrestrict,
 )
-from exchange.model.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, SetShardNumber
+from exchange.model.orders.retirement import IdWindow, SetIdWindow
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, SetShardNumber
 from exchange.model.units import CASH_SCALE
 from tests import recorder
 from tests.exchange.engine.reference.shards.shard_engines import Shard

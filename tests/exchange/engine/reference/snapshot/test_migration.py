@@ -8,11 +8,11 @@ from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine
 from exchange.engine.reference.orders.idempotency import LATE_REQUESTS_NS
 from exchange.engine.reference.snapshot.migration import in_this_format
-from exchange.model.codec import decode_batch, encode_command, encode_entry
 from exchange.model.command import CloseSession, CreateMember
 from exchange.model.event import AdminAccepted, AdminRejected
 from exchange.model.layout import CodecError
 from exchange.model.reject import RejectReason
+from exchange.model.wire.codec import decode_batch, encode_command, encode_entry
 from tests.golden.golden_file import GOLDEN
 
 FORMER = (GOLDEN / "snapshots" / "format-1.snapshot").read_bytes()

@@ -1,0 +1,1 @@
+"""The event history, the keys of its index, and the queries that use them."""

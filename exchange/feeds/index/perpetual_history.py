@@ -1,0 +1,122 @@
+"""Read funding rates and income from the event index. A list is complete, or it fails."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator
+from heapq import merge
+from itertools import islice
+from typing import Any, NamedTuple
+
+from exchange.errors import ClientFault
+from exchange.feeds.index import perpetual_keys as keys
+from exchange.feeds.index.history import History
+from exchange.feeds.index.perpetual_keys import FundingRow, Income, numbers_of
+from exchange.feeds.readers.read_scheduler import Turns
+from exchange.model.units import TIMESTAMP_MAX_NS
+
+KEYS_AT_ONCE = 128
+KEYS_A_PAGE = 5000
+"""The most of an account's rows that one page looks at; a filter may leave fewer."""
+
+
+class Span(NamedTuple):
+    """One page of a period, both ends included. `after` is the last key of the page before."""
+
+    start_ns: int
+    end_ns: int
+    newest_first: bool
+    after: int
+    size: int
+
+
+class PerpetualHistory:
+    """Each method returns rows, and the `after` of the next page or 0. Event loop thread."""
+
+    def __init__(self, history: History[Any], turns: Turns) -> None:
+        self._history, self._turns = history, turns
+
+    async def funding_rates(
+        self, instrument_id: int, span: Span
+    ) -> tuple[list[tuple[int, FundingRow]], int]:
+        """The fundings of a perpetual, each with its time."""
+        first = span.end_ns if span.newest_first else span.start_ns
+        found = islice(self._walk(keys.FUNDING, instrument_id, first, span), span.size)
+        rows = [
+            (ts_ns, FundingRow(*numbers_of(value)))
+            for ts_ns, value in await self._turns.read(found)
+            if span.start_ns <= ts_ns <= span.end_ns
+        ]
+        after = rows[-1][0] if len(rows) == span.size else 0
+        self._refuse_gap(instrument_id, span, after)
+        return rows, after
+
+    async def income(
+        self, account_id: int, instrument_id: int, kind: int, span: Span
+    ) -> tuple[list[tuple[int, Income]], int]:
+        """An account's income, each row with its seq; a filter of 0 lets all through."""
+        after = 0
+
+        def matching() -> Iterator[tuple[int, Income] | None]:
+            nonlocal after
+            letters = [keys.letter_of(kind)] if kind else [keys.OF_TRADES, keys.OTHER]
+            walks = [
+                self._walk(x, account_id, self._first(x, account_id, span), span) for x in letters
+            ]
+            count = 0
+            for seen, (seq, value) in enumerate(merge(*walks, reverse=span.newest_first), 1):
+                row = Income(*numbers_of(value))
+                if not span.start_ns <= row.ts_ns <= span.end_ns:
+                    return
+                fits = instrument_id in {0, row.instrument_id} and kind in {0, row.kind}
+                count += fits
+                yield (seq, row) if fits else None
+                if count == span.size or seen == KEYS_A_PAGE:
+                    after = seq
+                    return
+
+        rows = await self._turns.read(matching())
+        self._refuse_gap(instrument_id, span, after)
+        return rows, after
+
+    def _first(self, letter: bytes, account_id: int, span: Span) -> int:
+        """The seq at which the period begins, in the direction of the list."""
+
+        def time_from(seq: int) -> int:
+            rows = self._history.scan(letter, account_id, seq, 1)
+            return Income(*numbers_of(rows[0][1])).ts_ns if rows else TIMESTAMP_MAX_NS
+
+        seqs = range(self._history.last_seq + 1)
+        if not span.newest_first:
+            return span.start_ns and bisect_left(seqs, span.start_ns, key=time_from)
+        if span.end_ns == TIMESTAMP_MAX_NS:
+            return seqs[-1]
+        return bisect_left(seqs, span.end_ns + 1, key=time_from) - 1
+
+    def _walk(self, letter: bytes, owner: int, at: int, span: Span) -> Iterator[tuple[int, bytes]]:
+        step = -1 if span.newest_first else 1
+        if span.after:
+            at = (min if span.newest_first else max)(at, span.after + step)
+        while at >= 0:
+            rows = self._history.scan(letter, owner, at, KEYS_AT_ONCE, reverse=span.newest_first)
+            yield from rows
+            at = rows[-1][0] + step if len(rows) == KEYS_AT_ONCE else -1
+
+    def _refuse_gap(self, instrument_id: int, span: Span, after: int) -> None:
+        """Checked after reading, since old events may be dropped meanwhile."""
+        history = self._history
+        if history.first_seq == 1 or (span.newest_first and after):
+            return
+        concerned = [instrument_id] if instrument_id else history.perpetuals.listed_at
+        if all(history.scan(keys.LISTING, number, 0, 1) for number in concerned):
+            return
+        oldest = history.batches_from(history.first_seq, 1)
+        since_ns = oldest[0].head.ts_ns + 1 if oldest else TIMESTAMP_MAX_NS
+        if span.start_ns < since_ns:
+            raise ClientFault(
+                "BEYOND_RETENTION",
+                f"this node no longer has the events before {since_ns} ns since 1970; ask from "
+                "that time on, or for fewer rows with the newest first",
+                field="start_ns",
+                metadata={"oldest_ns": str(since_ns)},
+            )

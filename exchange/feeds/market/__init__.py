@@ -1,0 +1,1 @@
+"""Public market data: books, trades, trading states, candles and indices."""

@@ -1,0 +1,77 @@
+"""Corporate actions as market data sees them: factors for earlier prices and quantities."""
+
+from __future__ import annotations
+
+import logging
+from fractions import Fraction
+from typing import Annotated, NamedTuple
+
+import msgspec
+
+from exchange.feeds.market.candles import Bar
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.store.record_store import RecordChanged
+
+log = logging.getLogger("lockstep.marketdata")
+
+NAMESPACE = "marketdata.adjustment"
+ADJUSTING = kinds_of(InstrumentSplit, RecordChanged)
+
+_Positive = Annotated[int, msgspec.Meta(gt=0)]
+
+
+class _Stored(msgspec.Struct):
+    instrument_id: Annotated[int, msgspec.Meta(gt=0, lt=1 << 32)]
+    price: tuple[_Positive, _Positive]
+    qty: tuple[_Positive, _Positive]
+
+
+class Adjustment(NamedTuple):
+    """Prices and quantities before event `seq` compare with later ones after these factors."""
+
+    seq: int
+    ts_ns: int
+    instrument_id: int
+    price: Fraction
+    qty: Fraction
+
+
+def adjustment_record(
+    key: str, instrument_id: int, *, price: Fraction, qty: Fraction = Fraction(1)
+) -> tuple[str, str, bytes]:
+    """Arguments of `put_record` that adjust history and indices. Splits need no record."""
+    if price <= 0 or qty <= 0:
+        raise ValueError(f"adjustment factors must be positive, not {price} and {qty}")
+    stored = _Stored(instrument_id, price.as_integer_ratio(), qty.as_integer_ratio())
+    return NAMESPACE, key, msgspec.json.encode(stored)
+
+
+def adjustments_in(batch: EventBatch) -> list[Adjustment]:
+    """The splits and adjustment records of a batch."""
+    found = []
+    for seq, _, event in batch.of_kinds(ADJUSTING):
+        match event:
+            case InstrumentSplit(instrument_id=number, num=num, den=den):
+                stored = _Stored(number, (den, num), (num, den))
+            case RecordChanged(deleted=0, record=record) if record.namespace == NAMESPACE:
+                try:
+                    stored = decode_record(NAMESPACE, record.key, record.value, _Stored)
+                except UnreadableRecord as error:
+                    log.warning("history is not adjusted: %s", error)
+                    continue
+            case _:
+                continue
+        factors = Fraction(*stored.price), Fraction(*stored.qty)
+        found.append(Adjustment(seq, batch.head.ts_ns, stored.instrument_id, *factors))
+    return found
+
+
+def adjusted(bar: Bar, price: Fraction, qty: Fraction) -> Bar:
+    """A bar after factors, rounded to whole units."""
+    factors = dict.fromkeys(("open", "high", "low", "close"), price)
+    factors |= dict.fromkeys(("volume", "buy_volume"), qty)
+    factors |= dict.fromkeys(("notional", "buy_notional"), price * qty)
+    return bar._replace(**{name: round(getattr(bar, name) * by) for name, by in factors.items()})

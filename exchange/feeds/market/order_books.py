@@ -1,0 +1,281 @@
+"""Level 2 books, folded from `LevelChanged`, and their subscribers.
+
+Changes are published on a cadence, as one update that all readers of a book share. A slow reader
+has no queue: it gets the newest value of each changed level, or the whole book if those are too
+many. The book it rebuilds is exact either way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict
+from collections.abc import Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from exchange.engine.port import DepthView, Engine, LevelView
+from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.subscription import Readers
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.batches.level_notes import ChangedLevel, level_notes
+from exchange.model.enums import Side
+from exchange.model.event import LevelChanged
+
+_LEVELS = kinds_of(LevelChanged)
+
+WAITING_LEVELS_MAX = 16_384
+"""Changed levels that wait to be folded in books that nobody follows: what the first one to look
+waits for, some 20 ms at most."""
+
+READER_LEVELS_MAX = 4_096
+"""Changed levels that wait for one reader; with more it begins anew with a snapshot. Those that are
+gone count too: over a day prices are without number."""
+
+
+class BookUpdate(NamedTuple):
+    """What a subscriber gets.
+
+    `snapshot` True: `bids` and `asks` are the whole book, forget what you had. False: they are
+    changed levels, best first; a quantity of 0 removes the level. `seq` is the event sequence
+    number up to which it is complete; `conflated` True: values in between were skipped.
+    """
+
+    instrument_id: int
+    seq: int
+    ts_ns: int
+    snapshot: bool
+    conflated: bool
+    bids: list[LevelView]
+    asks: list[LevelView]
+
+
+class _Book:
+    __slots__ = ("asks", "bids", "seq", "ts_ns")
+
+    def __init__(self) -> None:
+        self.bids: dict[int, LevelView] = {}
+        self.asks: dict[int, LevelView] = {}
+        self.seq = 0
+        self.ts_ns = 0
+
+    def side(self, side: int) -> dict[int, LevelView]:
+        return self.bids if side == Side.BUY else self.asks
+
+
+class _Changes:
+    """The newest value of each changed level of one book."""
+
+    def __init__(self, instrument_id: int) -> None:
+        self.instrument_id = instrument_id
+        self.levels: dict[tuple[int, int], LevelView] = {}
+        self.seq = self.ts_ns = 0
+        self.conflated = False
+
+    def merge(self, later: _Changes) -> _Changes:
+        self.conflated |= later.conflated or not self.levels.keys().isdisjoint(later.levels)
+        self.levels.update(later.levels)
+        self.seq, self.ts_ns = later.seq, later.ts_ns
+        return self
+
+    @cached_property
+    def update(self) -> BookUpdate:
+        bids = [view for (side, _), view in self.levels.items() if side == Side.BUY]
+        asks = [view for (side, _), view in self.levels.items() if side == Side.SELL]
+        return BookUpdate(
+            self.instrument_id,
+            self.seq,
+            self.ts_ns,
+            snapshot=False,
+            conflated=self.conflated,
+            bids=sorted(bids, reverse=True),
+            asks=sorted(asks),
+        )
+
+
+class BookSubscription:
+    """One reader of one book; iterate it for `BookUpdate`s, the first is a snapshot."""
+
+    def __init__(self, books: OrderBooks, instrument_id: int) -> None:
+        self.instrument_id = instrument_id
+        self._books = books
+        self._wake = asyncio.Event()
+        self._wake.set()
+        self._unread: _Changes | None = None
+        self._is_shared = False
+        self._overflowed = False
+        self._fresh = True
+        self._closed = False
+
+    def put(self, changes: _Changes) -> None:
+        """Add published changes to those the reader has not read yet."""
+        self._wake.set()
+        if self._fresh:  # the snapshot will include them
+            return
+        if self._unread is None:
+            self._unread, self._is_shared = changes, True
+            return
+        if self._is_shared:
+            self._unread, self._is_shared = _Changes(self.instrument_id).merge(self._unread), False
+        if len(self._unread.merge(changes).levels) > READER_LEVELS_MAX:
+            self._unread = None
+            self._fresh = self._overflowed = True
+
+    def close(self) -> None:
+        """End the iteration after what is pending."""
+        self._closed = True
+        self._wake.set()
+        self._books.forget(self)
+
+    def __aiter__(self) -> BookSubscription:
+        return self
+
+    async def __anext__(self) -> BookUpdate:
+        """The next update; waits for one. StopAsyncIteration after `close`."""
+        await self._wake.wait()
+        self._wake.clear()
+        if self._closed:
+            self._wake.set()
+        changes, self._unread = self._unread, None
+        if self._fresh:
+            self._fresh = False
+            return self._books.snapshot(self.instrument_id)._replace(conflated=self._overflowed)
+        if changes is None:
+            raise StopAsyncIteration
+        return changes.update
+
+
+class OrderBooks:
+    """All displayed books; without a cadence each batch is published. Event loop thread only."""
+
+    def __init__(self, cadence: Cadence | None = None) -> None:
+        self._cadence = cadence
+        self._unpublished: dict[int, _Changes] = {}
+        self._unpublished_from = 0
+        self._books: defaultdict[int, _Book] = defaultdict(_Book)
+        self._readers = Readers[BookSubscription]()
+        self._waiting = level_notes()
+
+    def load(self, engine: Engine) -> None:
+        """Take over the books of the engine; used once, at start."""
+        for view in engine.instruments():
+            instrument_id = view.instrument.instrument_id
+            depth = engine.depth(instrument_id, 0)
+            book = self._books[instrument_id] = _Book()
+            book.seq, book.ts_ns = engine.next_event_seq - 1, engine.now_ns
+            if depth is not None:
+                book.bids = {level.price: level for level in depth.bids}
+                book.asks = {level.price: level for level in depth.asks}
+
+    def on_batch(self, batch: EventBatch) -> None:
+        """Take one batch and tell the readers; books that have none are folded later."""
+        if batch.kinds & _LEVELS.mask:
+            self._waiting.note(batch)
+            if self._readers:
+                self._unpublished_from = self._unpublished_from or batch.head.first_seq
+                if self._cadence is None:
+                    self._publish()
+                else:
+                    self._cadence.request(self._publish)
+            if len(self._waiting) > WAITING_LEVELS_MAX:
+                self._fold()
+
+    def on_batches(self, batches: Sequence[EventBatch]) -> None:
+        """As `on_batch` for each of a page."""
+        if self._readers:
+            for batch in batches:
+                self.on_batch(batch)
+            return
+        self._waiting.note_all(batches)
+        if len(self._waiting) > WAITING_LEVELS_MAX:
+            self._fold()
+
+    def published_seq(self, last_seq: int) -> int:
+        """Up to which event readers were given every change, if `last_seq` is the newest."""
+        return self._unpublished_from - 1 if self._unpublished_from else last_seq
+
+    def _publish(self) -> None:
+        begun = time.thread_time()
+        self._put(self._waiting.take_followed())
+        unpublished, self._unpublished, self._unpublished_from = self._unpublished, {}, 0
+        messages = 0
+        for instrument_id, changes in unpublished.items():
+            for reader in self._readers.of(instrument_id):
+                reader.put(changes)
+                messages += 1
+        if self._cadence is not None:  # encoding the levels will cost about as much again
+            self._cadence.charge(messages, 2 * (time.thread_time() - begun))
+
+    # A level that changed in many batches is folded once: what makes most of them cheap.
+    def _fold(self) -> None:
+        self._put(self._waiting.take_followed())
+        self._put(self._waiting.take())
+
+    def _put(self, levels: list[ChangedLevel]) -> None:
+        for level in levels:
+            book = self._books[level.instrument_id]
+            side = book.side(level.side)
+            view = LevelView(level.price, level.qty, level.order_count)
+            if level.qty or level.order_count:
+                side[level.price] = view
+            else:
+                side.pop(level.price, None)
+            book.seq, book.ts_ns = level.seq, level.ts_ns
+            if level.instrument_id in self._readers:
+                changes = self._unpublished.get(level.instrument_id)
+                if changes is None:
+                    changes = self._unpublished[level.instrument_id] = _Changes(level.instrument_id)
+                key = level.side, level.price
+                changes.conflated |= level.repeated or key in changes.levels
+                changes.levels[key] = view
+                changes.seq, changes.ts_ns = level.seq, level.ts_ns
+
+    def depth(self, instrument_id: int, levels: int = 0) -> DepthView:
+        """The displayed book, best first, at most `levels` a side (0 = all)."""
+        self._fold()
+        book = self._books.get(instrument_id) or _Book()
+        bids = sorted(book.bids.values(), reverse=True)
+        asks = sorted(book.asks.values())
+        return DepthView(bids[: levels or None], asks[: levels or None])
+
+    def snapshot(self, instrument_id: int, levels: int = 0) -> BookUpdate:
+        """The displayed book as an update that replaces everything."""
+        self._fold()
+        book = self._books.get(instrument_id) or _Book()
+        bids, asks = self.depth(instrument_id, levels)
+        return BookUpdate(
+            instrument_id,
+            book.seq,
+            book.ts_ns,
+            snapshot=True,
+            conflated=False,
+            bids=bids,
+            asks=asks,
+        )
+
+    def subscribe(self, instrument_id: int) -> BookSubscription:
+        """Follow one book; close the subscription when done."""
+        self._fold()  # what happened before is no news to this reader
+        reader = BookSubscription(self, instrument_id)
+        self._readers.add(instrument_id, reader)
+        self._waiting.follow(instrument_id, is_followed=True)
+        return reader
+
+    def forget(self, reader: BookSubscription) -> None:
+        """Stop feeding a reader; used by its `close`."""
+        self._readers.discard(reader.instrument_id, reader)
+        if reader.instrument_id not in self._readers:
+            self._put(self._waiting.take_followed())
+            self._unpublished.pop(reader.instrument_id, None)
+            self._waiting.follow(reader.instrument_id, is_followed=False)
+
+    def close(self) -> None:
+        """End all subscriptions (the node stops)."""
+        self._publish()
+        self._readers.close()
+
+    @property
+    def subscriber_count(self) -> int:
+        """Readers now."""
+        return self._readers.count

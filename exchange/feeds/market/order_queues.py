@@ -1,0 +1,132 @@
+"""The level 3 book: displayed orders in their queues, folded by the native scanner."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from enum import IntEnum
+from struct import Struct
+from typing import Any, NamedTuple
+
+from exchange.engine.port import Engine
+from exchange.engine.reference.snapshot.canonical import decode_state
+from exchange.model.batches.batch import EventBatch, raws_of
+from exchange.model.enums import OrdStatus
+from exchange.model.layout import CodecError
+
+NEEDS_NATIVE = "needs the native extension: install a C++20 compiler and rebuild Lockstep"
+
+CHANGE = Struct("<13q")
+_ORDER = Struct("<10q")
+_POSITION = Struct("<7q")
+_STOP, _PARKED, _SUSPENDED = 2, 4, 8
+
+
+class Action(IntEnum):
+    """What a change does. The last three are trades that touch no displayed order."""
+
+    ADD = 1
+    EXECUTE = 2
+    CANCEL = 3
+    CROSS_EXECUTE = 4
+    PRINT = 5
+    CROSS = 6
+    BUST = 7
+
+
+class BookChange(NamedTuple):
+    """One public change; `reference` names a displayed order, 0 = none.
+
+    `order_id` links an iceberg's tranches, so an anonymous feed must leave it out.
+    """
+
+    seq: int
+    ts_ns: int
+    instrument_id: int
+    action: int
+    reference: int
+    side: int
+    price: int
+    qty: int
+    remaining: int
+    trade_id: int
+    trade_price: int
+    phase: int
+    order_id: int
+
+
+class QueuePosition(NamedTuple):
+    """A displayed order and its place, from 1, among those at its price."""
+
+    instrument_id: int
+    account_id: int
+    reference: int
+    price: int
+    qty: int
+    position: int
+    qty_ahead: int
+
+
+def unpack_changes(changes: bytes) -> Iterator[BookChange]:
+    """The rows of `OrderQueues.apply` or `displayed`."""
+    return map(BookChange._make, CHANGE.iter_unpack(changes))
+
+
+class OrderQueues:
+    """All level 3 books. Requires `NATIVE_SCAN`."""
+
+    def __init__(self) -> None:
+        from exchange.model.native import _scan  # noqa: PLC0415 - an optional extension
+
+        self._native = _scan.Queues()
+
+    def apply(self, batch: EventBatch) -> bytes:
+        """Fold a batch and return its packed changes."""
+        changes = self._native.apply(batch.raw)
+        if changes is None:
+            raise CodecError(f"the event batch of entry {batch.head.log_index} is damaged")
+        return changes
+
+    def apply_all(self, batches: Sequence[EventBatch]) -> bytes:
+        """As `apply`, for a page."""
+        changes: list[Any] = list(map(self._native.apply, raws_of(batches)))
+        if None in changes:
+            index = batches[changes.index(None)].head.log_index
+            raise CodecError(f"the event batch of entry {index} is damaged")
+        return b"".join(changes)
+
+    def displayed(self, instrument_id: int, ts_ns: int = 0) -> bytes:
+        """A book as packed additions: bids, then asks, each in priority order."""
+        return self._native.displayed(instrument_id, ts_ns)
+
+    def position(self, order_id: int) -> QueuePosition | None:
+        """Where an order stands; None unless it is displayed."""
+        row = self._native.position(order_id)
+        return QueuePosition(*_POSITION.unpack(row)) if row else None
+
+    def save(self) -> tuple[int, bytes]:
+        """The state, without the trading phases."""
+        return self._native.save()
+
+    def restore(self, saved: tuple[int, bytes]) -> None:
+        """Fill empty books from `save` or `saved_queues`."""
+        self._native.restore(*saved)
+
+
+def saved_queues(engine: Engine) -> tuple[int, bytes]:
+    """An engine's open orders in the form of `OrderQueues.save`."""
+    state = decode_state(engine.snapshot())
+    references: dict[int, int] = {}
+    rows = []
+    for instrument_id, listing in state.listings.items():
+        for level in (*listing.book.bids.best_first(), *listing.book.asks.best_first()):
+            for order_id in level.queue:
+                references[order_id] = len(references) + 1
+        for order in state.open_orders.select(instrument_id=instrument_id):
+            if order.is_dark():
+                continue
+            holds = _STOP * order.is_waiting | _PARKED * (order.order_id in listing.book.parked)
+            holds |= _SUSPENDED * (order.ord_status == OrdStatus.SUSPENDED)
+            who = instrument_id, order.order_id, order.account_id, order.side, order.price
+            sizes = order.leaves_qty, order.terms.display_qty, order.meets_qty()
+            rows.append(_ORDER.pack(*who, *sizes, holds, references.get(order.order_id, 0)))
+    return len(references), b"".join(rows)

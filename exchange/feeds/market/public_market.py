@@ -1,0 +1,126 @@
+"""Everything public about the market at one event, folded outside a node and saved as an image."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from exchange.engine.port import Engine
+from exchange.feeds.market.order_books import OrderBooks
+from exchange.feeds.market.order_queues import OrderQueues, saved_queues
+from exchange.feeds.market.status_feed import StatusFeed
+from exchange.feeds.market.trading_states import TradingState, TradingStates
+from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch, having
+from exchange.model.batches.event_scan import NATIVE_SCAN, kinds_of
+from exchange.model.enums import Side
+from exchange.model.event import (
+    Accepted,
+    AccountChanged,
+    BboChanged,
+    Canceled,
+    Event,
+    InstrumentChanged,
+    LevelChanged,
+    MemberChanged,
+    PhaseChanged,
+    Rejected,
+    Replaced,
+    Trade,
+)
+from exchange.model.money.risk_event import TradeFees
+from exchange.model.wire.codec import encode_batch, encode_event
+from exchange.model.wire.records import EVENT_KIND
+
+_TRADING = {Accepted, Rejected, Canceled, Replaced, Trade, TradeFees, LevelChanged, BboChanged}
+NOT_TRADING = kinds_of(*(one for one in EVENT_KIND if one not in _TRADING))
+"""A batch without any of these changes only the books."""
+
+
+class MarketImage(msgspec.Struct, frozen=True):
+    """A saved market; the default is the one before the first event.
+
+    Attributes:
+        events: encoded events that recreate instruments, names, phases and levels.
+        queues: the level 3 books; None if they were not kept.
+    """
+
+    seq: int = 0
+    ts_ns: int = 0
+    events: list[bytes] = []
+    states: list[TradingState] = []
+    queues: tuple[int, bytes] | None = (0, b"")
+
+    @classmethod
+    def of(cls, engine: Engine) -> MarketImage:
+        """The image of an engine's state."""
+        directory, books, states = Directory(), OrderBooks(), TradingStates()
+        for projection in (directory, books, states):
+            projection.load(engine)
+        events, seq = _events(directory, books), engine.next_event_seq - 1
+        return cls(seq, engine.now_ns, events, _saved(states.every()), saved_queues(engine))
+
+
+class PublicMarket:
+    """Reference data, trading status, and the books at levels 2 and 3."""
+
+    def __init__(
+        self, image: MarketImage, cadence: Cadence | None = None, *, with_levels: bool = True
+    ) -> None:
+        self._with_levels = with_levels
+        self.directory = Directory()
+        self.books = OrderBooks(cadence)
+        self.trading_status = StatusFeed()
+        self.queues: OrderQueues | None = None
+        if NATIVE_SCAN and image.queues is not None:
+            self.queues = OrderQueues()
+            self.queues.restore(image.queues)
+        first_seq = max(image.seq + 1 - len(image.events), 0)
+        self.apply([EventBatch(encode_batch(0, image.ts_ns, first_seq, image.events))])
+        self.trading_status.restore([TradingState(*state) for state in image.states])
+        self.seq, self.ts_ns, self.log_index = image.seq, image.ts_ns, 0
+
+    def apply(self, batches: Sequence[EventBatch]) -> bytes:
+        """Fold the next batches and return their packed level 3 changes."""
+        if not batches:
+            return b""
+        self.note_position(batches[-1])
+        for batch in having(batches, NOT_TRADING):
+            self.directory.on_batch(batch)
+            self.trading_status.on_batch(batch)
+        if self._with_levels:
+            self.books.on_batches(batches)
+        return b"" if self.queues is None else self.queues.apply_all(batches)
+
+    def note_position(self, last: EventBatch) -> None:
+        """Set `seq`, `ts_ns` and `log_index` to the end of a batch."""
+        head = last.head
+        self.seq, self.ts_ns, self.log_index = head.last_seq, head.ts_ns, head.log_index
+
+    def image(self) -> MarketImage:
+        """The market as it is now."""
+        states = [self.trading_status.of(one.instrument_id) for one in self.directory.instruments()]
+        queues = self.queues.save() if self.queues else None
+        events = _events(self.directory, self.books)
+        return MarketImage(self.seq, self.ts_ns, events, _saved(states), queues)
+
+
+def _saved(states: list[TradingState]) -> list[Any]:
+    """Without the fields of rules version 10 where they are unused, as release 0.2.0 reads them."""
+    count = TradingState._fields.index("limit_down")
+    return [state if any(state[count:]) else state[:count] for state in states]
+
+
+def _events(directory: Directory, books: OrderBooks) -> list[bytes]:
+    events: list[Event] = [MemberChanged(1, member) for member in directory.members()]
+    events += [AccountChanged(1, account) for account in directory.accounts(0)]
+    for instrument in directory.instruments():
+        number = instrument.instrument_id
+        events.append(InstrumentChanged(1, instrument))
+        events.append(PhaseChanged(number, directory.phase(number), 0, "", ""))
+        for side, levels in zip(Side, books.depth(number), strict=True):
+            events += [LevelChanged(number, side, *level) for level in levels]
+    return [encode_event(event, 0) for event in events]

@@ -1,0 +1,1 @@
+"""Private feeds: a member's executions and risk notices."""

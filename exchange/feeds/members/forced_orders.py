@@ -1,0 +1,39 @@
+"""Finds the orders that the venue entered to liquidate or deleverage an account."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from exchange.model.batches.batch import EventBatch, having
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.event import OrderState, Trade
+from exchange.model.market.dark import is_dark
+from exchange.model.money.margin import LiquidationOrdered
+
+FORCED_SOURCES = LIQUIDATION, DELEVERAGING = "liquidation", "adl"
+"""The `source` of such orders in a perpetual."""
+
+_ORDERED, _WITH_TRADES = kinds_of(LiquidationOrdered), kinds_of(LiquidationOrdered, Trade)
+
+
+def forced_orders(batches: Sequence[EventBatch]) -> dict[int, str]:
+    """LIQUIDATION or DELEVERAGING by order id. Such an order ends in the batch where it begins."""
+    found = {}
+    for batch in having(batches, _ORDERED):
+        for _, _, event in batch.of_kinds(_WITH_TRADES):
+            if isinstance(event, LiquidationOrdered):
+                found[event.order_id] = LIQUIDATION
+            elif isinstance(event, Trade) and is_dark(event.buy.flags):
+                ids = event.buy.order_id, event.sell.order_id
+                if min(ids) in found:
+                    found[max(ids)] = DELEVERAGING
+    return found
+
+
+def perpetual_closings(batch: EventBatch) -> Iterator[OrderState]:
+    """The forced orders in perpetuals that traded, each as of its last fill."""
+    forced, last = forced_orders([batch]), {}
+    for _, _, event in batch.of_kinds(_WITH_TRADES) if forced else ():
+        if isinstance(event, Trade):
+            last.update({order.order_id: order for order in (event.buy, event.sell)})
+    return (order for key, order in last.items() if forced.get(key) == order.source)

@@ -1,0 +1,1 @@
+"""Delivery to readers: queues, time budgets, lag and SoupBinTCP sessions."""

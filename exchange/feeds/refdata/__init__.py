@@ -1,0 +1,1 @@
+"""Live copies of the reference data and the replicated records."""

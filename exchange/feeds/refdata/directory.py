@@ -1,0 +1,274 @@
+"""Map symbols, members and accounts to ids and back.
+
+The mapping that lets the gateway write ids into commands and names into reports. A projection of
+the *_CHANGED events; it decides nothing (an unknown name becomes id 0 and the engine refuses).
+"""
+
+from __future__ import annotations
+
+from bisect import insort
+from collections.abc import Sequence
+
+from exchange.engine.port import Engine
+from exchange.feeds.refdata.instrument_versions import InstrumentVersions
+from exchange.feeds.refdata.records import Record, Records
+from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.enums import AssetClass, KillScope, Phase
+from exchange.model.event import (
+    AccountChanged,
+    InstrumentChanged,
+    KillSwitchChanged,
+    MemberChanged,
+    PhaseChanged,
+)
+from exchange.model.market.former_terms import reads_differently
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.market.runaway import RunawayLimitsChanged
+from exchange.model.money.perpetual import PerpetualChanged, PerpetualTerms
+from exchange.model.money.risk_event import (
+    AccountLimitsChanged,
+    FeeScheduleChanged,
+    MemberLimitsChanged,
+    RestrictionChanged,
+)
+from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.shards import SELF, SHARED_NAMESPACES
+from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, implied_edition
+from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.versions.rules_version import NEWEST_RULES, RulesActivated
+
+_RISK_SETTINGS = (
+    AccountLimitsChanged,
+    MemberLimitsChanged,
+    FeeScheduleChanged,
+    RestrictionChanged,
+    RunawayLimitsChanged,
+)
+DIRECTORY_KINDS = kinds_of(
+    RecordChanged,
+    InstrumentChanged,
+    MemberChanged,
+    AccountChanged,
+    PhaseChanged,
+    KillSwitchChanged,
+    PerpetualChanged,
+    RulesActivated,
+    *_RISK_SETTINGS,
+)
+
+
+class Directory:
+    """Who and what exists, as of the newest batch. Event loop thread only."""
+
+    def __init__(self) -> None:
+        self.records = Records()
+        self.shards = ShardMap(self.records)
+        self.versions = InstrumentVersions()
+        self.rules_version = NEWEST_RULES
+        self.has_scaled = False  # whether any instrument has had its own price scale
+        self._instruments: dict[int, Instrument] = {}
+        self._phases: dict[int, int] = {}
+        self._perpetuals: dict[int, PerpetualTerms] = {}
+        self._members: dict[int, Member] = {}
+        self._accounts: dict[int, Account] = {}
+        self._account_ids: list[int] = []
+        self._accounts_of: dict[int, list[int]] = {}
+        self._by_symbol: dict[str, Instrument] = {}
+        self._by_member_name: dict[str, Member] = {}
+        self._by_account_name: dict[tuple[int, str], Account] = {}
+        self._kill_switches: set[tuple[int, int]] = set()
+        self._named: list[Instrument | Account] = []
+
+    @property
+    def named_edition(self) -> str:
+        """The edition that the venue names; "" for none, or one that this build cannot read."""
+        name = self.records.decoded_or(POLICIES, EDITION, str, "")
+        return name if name in EDITIONS else ""
+
+    @property
+    def edition(self) -> str:
+        """Whose defaults apply. An unreadable record selects the newest, with every safeguard."""
+        if self.records.version(POLICIES, EDITION):
+            return self.named_edition or NEWEST_EDITION
+        return implied_edition(self.rules_version)
+
+    def load(self, engine: Engine) -> None:
+        """Take over everything the engine knows; used once, at start."""
+        self.rules_version = engine.rules_version
+        for view in engine.instruments():
+            self._put_instrument(view.instrument)
+            self._phases[view.instrument.instrument_id] = view.phase
+            if view.instrument.asset_class == AssetClass.FUTURE and (
+                contract := engine.perpetual(view.instrument.instrument_id)
+            ):
+                self._perpetuals[view.instrument.instrument_id] = contract.terms
+        for member in engine.members():
+            self._put_member(member)
+        for account in engine.accounts():
+            self._put_account(account)
+        self._kill_switches = {(k.scope, k.target_id) for k in engine.kill_switches()}
+        for record in engine.records():
+            self.records.put(record.namespace, record.key, Record(record.value, record.version))
+        self.shards.reload()
+        self.versions.load(self.records)
+
+    def reload(self, engine: Engine) -> None:
+        """Replace everything in place, since others hold references to the parts."""
+        for table in vars(self).values():
+            if isinstance(table, dict | list | set | Records):
+                table.clear()
+        self.shards.forget_changes()
+        self.load(engine)
+
+    def on_batch(self, batch: EventBatch) -> None:
+        """Fold one batch."""
+        for seq, _, event in batch.of_kinds(DIRECTORY_KINDS):
+            match event:
+                case InstrumentChanged(instrument=instrument):
+                    known = self._instruments.get(instrument.instrument_id)
+                    if known and reads_differently(known, instrument):
+                        self.versions.add(seq, known)
+                    self._put_instrument(instrument)
+                case MemberChanged(member=member):
+                    self._put_member(member)
+                    self.shards.note(seq, MEMBER, member.member_id)
+                case AccountChanged(account=account):
+                    self._put_account(account)
+                    self.shards.note(seq, ACCOUNT, account.account_id)
+                case PhaseChanged(instrument_id=instrument_id, phase=phase):
+                    self._phases[instrument_id] = phase
+                case PerpetualChanged(terms=terms):
+                    self._perpetuals[terms.instrument_id] = terms
+                case RulesActivated(version=version):
+                    self.rules_version = version
+                case KillSwitchChanged(scope=scope, target_id=target_id, engaged=1):
+                    self._kill_switches.add((scope, target_id))
+                case KillSwitchChanged(scope=scope, target_id=target_id):
+                    self._kill_switches.discard((scope, target_id))
+                case RecordChanged(deleted=deleted, record=record):
+                    value = None if deleted else Record(record.value, record.version)
+                    self.records.put(record.namespace, record.key, value)
+                    if record.namespace in SHARED_NAMESPACES:
+                        self.shards.note(seq, record.namespace, record.key)
+                    elif record.namespace == SELF:
+                        self.shards.reload()
+                case _:
+                    self.shards.note(seq, RISK)
+
+    def _put_instrument(self, instrument: Instrument) -> None:
+        known = self._instruments.get(instrument.instrument_id)
+        if known is None or known.symbol != instrument.symbol:
+            self._named.append(instrument)
+        if known is not None:
+            del self._by_symbol[known.symbol]
+        self._instruments[instrument.instrument_id] = instrument
+        self._by_symbol[instrument.symbol] = instrument
+        self.has_scaled |= instrument.is_scaled
+        self._phases.setdefault(instrument.instrument_id, Phase.CLOSED)
+
+    def _put_member(self, member: Member) -> None:
+        self._members[member.member_id] = member
+        self._by_member_name[member.name] = member
+
+    def _put_account(self, account: Account) -> None:
+        if account.account_id not in self._accounts:
+            self._named.append(account)
+            insort(self._account_ids, account.account_id)
+            insort(self._accounts_of.setdefault(account.member_id, []), account.account_id)
+        self._accounts[account.account_id] = account
+        self._by_account_name[account.member_id, account.name] = account
+
+    @property
+    def named_count(self) -> int:
+        """How many names there are in `named_from`."""
+        return len(self._named)
+
+    def named_from(self, position: int) -> list[Instrument | Account]:
+        """Instruments and accounts in the order in which they got their names, from a position on.
+
+        For tables of names that are kept elsewhere: what is new since `position` was
+        `named_count`. A renamed instrument appears again.
+        """
+        return self._named[position:]
+
+    def instrument(self, instrument_id: int) -> Instrument | None:
+        """The instrument with this id."""
+        return self._instruments.get(instrument_id)
+
+    def instrument_at(self, instrument_id: int, seq: int) -> Instrument | None:
+        """An instrument with the names and units that it had at an event of this log."""
+        return self.versions.at(instrument_id, seq) or self._instruments.get(instrument_id)
+
+    def named_at(self, symbol: str, seq: int) -> Instrument | None:
+        """As `instrument_at`, for the instrument that has a symbol or else had it last."""
+        now = self._by_symbol.get(symbol)
+        key = now.instrument_id if now else self.versions.former_holder(symbol)
+        return self.instrument_at(key, seq)
+
+    def instrument_by_symbol(self, symbol: str) -> Instrument | None:
+        """The instrument with this symbol, retired ones too."""
+        return self._by_symbol.get(symbol)
+
+    def symbol(self, instrument_id: int) -> str:
+        """The symbol of an instrument; "" for id 0 or an unknown one."""
+        instrument = self._instruments.get(instrument_id)
+        return instrument.symbol if instrument else ""
+
+    def instruments(self) -> list[Instrument]:
+        """All instruments, by id."""
+        return [self._instruments[key] for key in sorted(self._instruments)]
+
+    def phase(self, instrument_id: int) -> int:
+        """The trading phase of a known instrument."""
+        return self._phases[instrument_id]
+
+    def perpetual(self, instrument_id: int) -> PerpetualTerms | None:
+        """The terms of a perpetual; None for any other instrument."""
+        return self._perpetuals.get(instrument_id)
+
+    def member(self, member_id: int) -> Member | None:
+        """The member with this id."""
+        return self._members.get(member_id)
+
+    def member_by_name(self, name: str) -> Member | None:
+        """The member with this name."""
+        return self._by_member_name.get(name)
+
+    def members(self) -> list[Member]:
+        """All members, by id."""
+        return [self._members[key] for key in sorted(self._members)]
+
+    def account(self, account_id: int) -> Account | None:
+        """The account with this id."""
+        return self._accounts.get(account_id)
+
+    def account_by_name(self, member_id: int, name: str) -> Account | None:
+        """The member's account with this name; "" names its first one."""
+        if not name:
+            own = self._accounts_of.get(member_id)
+            return self._accounts[own[0]] if own else None
+        return self._by_account_name.get((member_id, name))
+
+    def account_ids(self, member_id: int) -> Sequence[int]:
+        """Ids of the accounts of a member (0 = of all), ascending; it grows with them."""
+        return self._accounts_of.get(member_id, ()) if member_id else self._account_ids
+
+    def accounts(self, member_id: int) -> list[Account]:
+        """The accounts of a member (0 = of all), by id."""
+        return [self._accounts[key] for key in self.account_ids(member_id)]
+
+    def kill_switch_count(self) -> int:
+        """How many kill switches are engaged."""
+        return len(self._kill_switches)
+
+    def is_killed(self, scope: int, target_id: int) -> bool:
+        """Whether this kill switch is engaged."""
+        return (scope, target_id) in self._kill_switches
+
+    def target_names(self, scope: int, target_id: int) -> tuple[str, str]:
+        """Member and account of a target of `KillScope.ACCOUNT`, or member and "" of a member."""
+        account = self.account(target_id) if scope == KillScope.ACCOUNT else None
+        member = self.member(account.member_id if account else target_id)
+        return member.name if member else "", account.name if account else ""

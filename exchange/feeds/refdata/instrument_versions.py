@@ -1,0 +1,55 @@
+"""The former versions of instruments, by the event that ended each."""
+
+from __future__ import annotations
+
+import logging
+from bisect import bisect_right, insort
+from operator import itemgetter
+
+from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_record
+from exchange.model.market.former_terms import NAMESPACE
+from exchange.model.market.instrument import Instrument
+
+_until = itemgetter(0)
+
+
+class InstrumentVersions:
+    """Filled from the records at the start, and from events after that.
+
+    Attributes:
+        changed_seq: events from this one on have the present terms.
+    """
+
+    def __init__(self) -> None:
+        self._versions: dict[int, list[tuple[int, Instrument]]] = {}
+        self._by_symbol: dict[str, int] = {}
+        self.changed_seq = 0
+
+    def load(self, records: Records) -> None:
+        """Replace the contents."""
+        self._versions, self._by_symbol, self.changed_seq = {}, {}, 0
+        for key, record in sorted(records.items(NAMESPACE), key=lambda one: one[1].version):
+            try:
+                self.add(record.version, decode_record(NAMESPACE, key, record.value, Instrument))
+            except UnreadableRecord as error:
+                logging.getLogger("lockstep.directory").warning("former terms are lost: %s", error)
+
+    def add(self, until_seq: int, former: Instrument) -> None:
+        """Keep the version that was in force before an event."""
+        insort(self._versions.setdefault(former.instrument_id, []), (until_seq, former), key=_until)
+        self._by_symbol[former.symbol] = former.instrument_id
+        self.changed_seq = max(self.changed_seq, until_seq)
+
+    def since(self, instrument_id: int, seq: int) -> list[tuple[int, Instrument]]:
+        """The versions that ended after an event, oldest first, each with its end."""
+        versions = self._versions.get(instrument_id, [])
+        return versions[bisect_right(versions, seq, key=_until) :]
+
+    def at(self, instrument_id: int, seq: int) -> Instrument | None:
+        """The version in force at an event; None if that is the present one."""
+        later = self.since(instrument_id, seq) if seq < self.changed_seq else None
+        return later[0][1] if later else None
+
+    def former_holder(self, symbol: str) -> int:
+        """The id of the last instrument that had a symbol; 0 if none had."""
+        return self._by_symbol.get(symbol, 0)

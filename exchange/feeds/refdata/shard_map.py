@@ -1,0 +1,124 @@
+"""The shard directory, read from a copy of the records, and the changes that other shards need."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from itertools import takewhile
+from typing import NamedTuple
+
+from exchange.errors import WrongShard
+from exchange.feeds.refdata.records import Records
+from exchange.model.store.shard_moves import PROBLEMS, Problem, alarm_text
+from exchange.model.store.shards import MAP, SELF, SELF_KEY, SYMBOLS, Placement, ShardEntry
+
+MEMBER, ACCOUNT, RISK = "member", "account", "risk"
+CHANGES_MAX = 20_000
+UNKNOWN = "?"
+"""The name of a shard that cannot read its own. It owns no symbol."""
+
+
+class Change(NamedTuple):
+    """A change of shared state: a record's namespace and key, or MEMBER, ACCOUNT, RISK by id."""
+
+    seq: int
+    kind: str
+    key: str
+
+
+class ShardMap:
+    """Event loop thread only.
+
+    Attributes:
+        own: the name of this shard; "" if the venue has none.
+        changed: set at the next change of shared state, and then replaced.
+    """
+
+    def __init__(self, records: Records) -> None:
+        self._records = records
+        self._changes: deque[Change] = deque(maxlen=CHANGES_MAX)
+        self.own = ""
+        self.changed = asyncio.Event()
+
+    def reload(self) -> None:
+        """Read `own` again."""
+        self.own = self._records.decoded_or(SELF, SELF_KEY, str, UNKNOWN) or ""
+
+    def forget_changes(self) -> None:
+        """Drop the noted changes."""
+        self._changes.clear()
+
+    @property
+    def count(self) -> int:
+        """How many shards there are; 0 if the venue has none."""
+        return self._records.count(MAP)
+
+    def entries(self) -> dict[str, ShardEntry]:
+        """The shards by name, in the order of their numbers. Raises UnreadableRecord."""
+        rows = [
+            (name, entry)
+            for name, _ in self._records.items(MAP)
+            if (entry := self._records.decoded(MAP, name, ShardEntry))
+        ]
+        return dict(sorted(rows, key=lambda row: row[1].number))
+
+    @property
+    def home(self) -> str:
+        """The name of the home shard."""
+        unreadable = ShardEntry(-1, ())  # it is home's unless another has the number 0
+        numbers = {
+            name: entry.number
+            for name, _ in self._records.items(MAP)
+            if (entry := self._records.decoded_or(MAP, name, ShardEntry, unreadable))
+        }
+        return min(numbers, key=lambda name: (numbers[name] != 0, numbers[name]), default=self.own)
+
+    def placement(self, symbol: str) -> Placement | None:
+        """The directory's record of a symbol. Raises UnreadableRecord."""
+        return self._records.decoded(SYMBOLS, symbol, Placement)
+
+    def owner(self, symbol: str) -> str:
+        """The shard of a symbol: home, unless it was placed elsewhere."""
+        placed = self.placement(symbol)
+        return placed.shard if placed else self.home
+
+    def is_elsewhere(self, symbol: str) -> bool:
+        """Whether another shard owns a symbol."""
+        return bool(self.own and symbol) and self.owner(symbol) != self.own
+
+    def wrong_shard(self, symbol: str = "") -> WrongShard:
+        """The error that names a symbol's shard, or without one the home shard."""
+        self._records.decoded(SELF, SELF_KEY, str)  # refuses by name if that is the cause
+        name = self.owner(symbol) if symbol else self.home
+        entry = self._records.decoded(MAP, name, ShardEntry)
+        return WrongShard(name, entry.endpoints if entry else (), symbol)
+
+    def refuse_elsewhere(self, symbol: str) -> None:
+        """Raise WrongShard if another shard owns a symbol."""
+        if self.is_elsewhere(symbol):
+            raise self.wrong_shard(symbol)
+
+    def alarm(self) -> str:
+        """Names a transfer or move that waits for `exctl shard settle`; "" if there is none."""
+        for key, _ in self._records.items(PROBLEMS):
+            unreadable = Problem("", "", "", "", f"record {PROBLEMS} {key!r} cannot be read")
+            first = self._records.decoded_or(PROBLEMS, key, Problem, unreadable)
+            return alarm_text(first, self._records.count(PROBLEMS))
+        return ""
+
+    def note(self, seq: int, kind: str, key: object = "") -> None:
+        """Remember a change of shared state."""
+        if self.own:
+            self._changes.append(Change(seq, kind, str(key)))
+            self.changed.set()
+            self.changed = asyncio.Event()
+
+    @property
+    def last_change_seq(self) -> int:
+        """The sequence number of the newest change noted; 0 if there is none."""
+        return self._changes[-1].seq if self._changes else 0
+
+    def changes_after(self, seq: int) -> list[Change] | None:
+        """The later changes in order; None if some are forgotten."""
+        later = list(takewhile(lambda change: change.seq > seq, reversed(self._changes)))
+        return None if len(later) == CHANGES_MAX else later[::-1]

@@ -1,0 +1,1 @@
+"""Servicers for operating the nodes: failover, backups, upgrades and latency."""

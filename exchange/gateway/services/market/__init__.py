@@ -1,0 +1,1 @@
+"""Servicers for reference data, trading rules and the state of the market."""

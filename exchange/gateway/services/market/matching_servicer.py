@@ -1,0 +1,50 @@
+"""MatchingService: matching rules and IPOs (R4.10, R6.7, R7.6)."""
+
+from __future__ import annotations
+
+from exchange.api.v1 import matching_service_pb2 as pb
+from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.risk_pages import instrument_page
+from exchange.model.command import Command
+from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.rpc.call import Call
+from exchange.rpc.ports import Core
+from exchange.rpc.translate import margin as to
+from exchange.rpc.translate.header import response_header
+
+
+class MatchingServicer:
+    """Answers MatchingService."""
+
+    def __init__(self, core: Core) -> None:
+        self._core, self._directory = core, core.directory
+        self._desk = AdminDesk(core)
+
+    @admin_rpc(pb.SetMatchingRulesResponse)
+    def SetMatchingRules(self, request: pb.SetMatchingRulesRequest, by: Signature) -> Command:
+        """Replace an instrument's rules."""
+        listed = to.own_instrument(self._directory, request.symbol)
+        return SetMatchingRules(to.matching_rules_of(request.rules, listed, self._directory), **by)
+
+    @admin_rpc(pb.StartIpoResponse)
+    def StartIpo(self, request: pb.StartIpoRequest, by: Signature) -> Command:
+        """Start collecting orders."""
+        return SetIpo(to.own_instrument(self._directory, request.symbol).instrument_id, 1, **by)
+
+    @admin_rpc(pb.ReleaseIpoResponse)
+    def ReleaseIpo(self, request: pb.ReleaseIpoRequest, by: Signature) -> Command:
+        """Open trading."""
+        return SetIpo(to.own_instrument(self._directory, request.symbol).instrument_id, 0, **by)
+
+    async def ListMatchingRules(
+        self, request: pb.ListMatchingRulesRequest, _: Call
+    ) -> pb.ListMatchingRulesResponse:
+        """Rules and current bands."""
+        page, token = await instrument_page(self._core, request)
+        rows = [
+            to.describe_matching(view, listed, self._directory)
+            for listed, view in page
+            if request.symbols or view.rules != MatchingRules(listed.instrument_id)
+        ]
+        header = response_header(self._core)
+        return pb.ListMatchingRulesResponse(header=header, instruments=rows, next_page_token=token)

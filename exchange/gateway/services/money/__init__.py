@@ -1,0 +1,1 @@
+"""Servicers for risk, margin, transfers and the ledger."""

@@ -1,0 +1,1 @@
+"""OrderService: order entry, and queries of orders and positions."""

@@ -1,0 +1,1 @@
+"""Servicers that the services' runtime calls: events, records and leases."""

@@ -1,0 +1,178 @@
+"""EventService: raw event batches and the access log, as resumable streams."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
+from contextlib import aclosing
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.errors import ClientFault, invalid
+from exchange.feeds.readers.event_feed import EventReader
+from exchange.feeds.readers.subscription import HistoryDiverged
+from exchange.model.batches.batch import EventBatch
+from exchange.model.store.histories import fork_of
+from exchange.rpc.access.access_log import AccessLog
+from exchange.rpc.call import Call
+from exchange.rpc.ports import Core
+from exchange.rpc.translate.header import response_header
+
+FRAGMENT_BYTES = 4 << 20
+PAGE_BYTES = 1 << 20
+BUSY_BATCHES, BUSY_LINGER_MS = 2, 5
+"""While entries come faster than pages go, the stream pauses so long, even without `linger_ms`."""
+
+LINGER_MS_MAX = 1000
+KIND_MAX = 255
+CATCH_UP_S = 1.0
+"""How long a follower may take to reach the position of a reader that comes from another node."""
+
+ACCESS_PERIOD_S = 0.1
+ACCESS_PAGE = 1000
+
+Replay = Callable[[pb.SubscribeEventsRequest], AsyncGenerator[pb.SubscribeEventsResponse, None]]
+"""The archived events after a position."""
+
+
+class EventServicer:
+    """Answers EventService."""
+
+    def __init__(
+        self, core: Core, access_log: AccessLog, replay: Replay | None = None, *, heartbeat_s: float
+    ) -> None:
+        self._replay = replay
+        self._core = core
+        self._access_log = access_log
+        self._heartbeat_s = heartbeat_s
+
+    async def SubscribeEvents(
+        self, request: pb.SubscribeEventsRequest, call: Call
+    ) -> AsyncIterator[pb.SubscribeEventsResponse]:
+        """All batches after a position, at the reader's pace."""
+        _check(request)
+        core, mask = self._core, sum(1 << kind for kind in set(request.kinds))
+        seq, ts_ns = request.after_seq, request.after_ts_ns
+        with core.feeds.events.subscribe() as reader:
+            await self._check_start(reader, seq, ts_ns)
+            yield self._message(seq, ts_ns, heartbeat=True)
+            while not reader.is_closed:
+                if seq >= core.last_seq:
+                    if not await reader.wait(self._heartbeat_s):
+                        yield self._message(seq, ts_ns, heartbeat=True)
+                    continue
+                async with core.feeds.turns.slice() as end:
+                    newest, batches = core.last_seq, self._read(seq, end)
+                    wanted = [batch.raw for batch in batches if not mask or batch.kinds & mask]
+                    if max(map(len, wanted), default=0) > FRAGMENT_BYTES:
+                        messages = self._fragmented(batches, mask, seq, ts_ns)
+                    else:
+                        messages = [
+                            self._message(batches[-1].head.last_seq, batches[-1].head.ts_ns)
+                        ]
+                        messages[0].batches.extend(wanted)
+                    seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
+                for message in messages:
+                    yield message
+                linger_ms = max(request.linger_ms, BUSY_LINGER_MS * (len(batches) >= BUSY_BATCHES))
+                if linger_ms and seq >= newest:
+                    await asyncio.sleep(linger_ms / 1000)
+        raise call.end_of_stream()
+
+    async def ReplayEvents(
+        self, request: pb.ReplayEventsRequest, call: Call
+    ) -> AsyncIterator[pb.ReplayEventsResponse]:
+        """The batches after a position that are only in the archive."""
+        _check(request.events)
+        history, start = self._core.feeds.history, request.events.after_seq + 1
+        if fork := fork_of(history.forks, start - 1):
+            raise HistoryDiverged(start, history.first_seq, history.last_seq, fork)
+        if self._replay is not None and start < history.first_seq:
+            async with aclosing(self._replay(request.events)) as pages:
+                async for page in pages:
+                    if call.shutdown.begun:
+                        raise call.end_of_stream()
+                    yield pb.ReplayEventsResponse(header=response_header(self._core), page=page)
+        yield pb.ReplayEventsResponse(header=response_header(self._core))
+
+    async def SubscribeAccessEvents(
+        self, request: pb.SubscribeAccessEventsRequest, call: Call
+    ) -> AsyncIterator[pb.SubscribeAccessEventsResponse]:
+        """This node's access log after the reader's cursor."""
+        log, due = self._access_log, 0.0
+        after = request.after.get(log.log_id, 0)
+        while log.count > after or not call.shutdown.begun:
+            page = pb.SubscribeAccessEventsResponse(header=response_header(self._core))
+            events = page.events
+            if log.count > after:
+                async with self._core.feeds.turns.slice():
+                    log.read_into(page, after, ACCESS_PAGE)
+                after = events[-1].number
+            if events or time.monotonic() >= due:
+                page.last_number = log.count
+                yield page
+                due = time.monotonic() + self._heartbeat_s
+            if len(events) < ACCESS_PAGE:
+                await asyncio.sleep(ACCESS_PERIOD_S)
+        raise call.end_of_stream()
+
+    async def _check_start(self, reader: EventReader, seq: int, ts_ns: int) -> None:
+        deadline = time.monotonic() + CATCH_UP_S
+        while seq > self._core.last_seq and not reader.is_closed and time.monotonic() < deadline:
+            await reader.wait(deadline - time.monotonic())
+        history = self._core.feeds.history
+        history.refuse_start(seq + 1)
+        is_kept = seq >= history.first_seq and seq + 1 not in (x.first_seq for x in history.forks)
+        if ts_ns and is_kept and history.batch_at(seq).head.ts_ns != ts_ns:
+            raise ClientFault(
+                "HISTORY_DIVERGED",
+                f"event {seq} here is not the one that the reader saw: this is another market, or "
+                "it was restored or promoted with loss. Rebuild the reader's state",
+            )
+
+    def _read(self, seq: int, end: float) -> list[EventBatch]:
+        """The batches after `seq` that fit a page and the time slice; at least one."""
+        core, batches, size = self._core, list[EventBatch](), 0
+        while not batches or (
+            seq < core.last_seq and size < PAGE_BYTES and time.perf_counter() < end
+        ):
+            batches += (more := core.feeds.history.batches_from(seq + 1))
+            size += sum(len(batch.raw) for batch in more)
+            seq = more[-1].head.last_seq
+        return batches
+
+    def _fragmented(
+        self, batches: list[EventBatch], mask: int, seq: int, ts_ns: int
+    ) -> list[pb.SubscribeEventsResponse]:
+        messages = [page := self._message(seq, ts_ns)]
+        for batch in batches:
+            if not mask or batch.kinds & mask:
+                messages += self._append(page, batch.raw)
+                page = messages[-1]
+            page.seq, page.ts_ns = batch.head.last_seq, batch.head.ts_ns
+        return messages
+
+    def _append(
+        self, page: pb.SubscribeEventsResponse, raw: bytes
+    ) -> Iterator[pb.SubscribeEventsResponse]:
+        """Add a batch to a message; yields the further messages that a large one needs."""
+        start = 0
+        while len(raw) - start > FRAGMENT_BYTES:
+            page.fragment = raw[start : start + FRAGMENT_BYTES]
+            start += FRAGMENT_BYTES
+            page = self._message(page.seq, page.ts_ns)
+            yield page
+        page.batches.append(raw[start:])
+
+    def _message(
+        self, seq: int, ts_ns: int, *, heartbeat: bool = False
+    ) -> pb.SubscribeEventsResponse:
+        header = response_header(self._core)
+        return pb.SubscribeEventsResponse(header=header, seq=seq, ts_ns=ts_ns, heartbeat=heartbeat)
+
+
+def _check(request: pb.SubscribeEventsRequest) -> None:
+    if request.linger_ms > LINGER_MS_MAX:
+        raise invalid("linger_ms", f"{request.linger_ms} is above {LINGER_MS_MAX}")
+    if max(request.kinds, default=0) > KIND_MAX:
+        raise invalid("kinds", f"{max(request.kinds)} is above {KIND_MAX}")

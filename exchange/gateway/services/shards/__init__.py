@@ -1,0 +1,1 @@
+"""Servicers for the shard directory, the mirror, and transfers between shards."""

@@ -1,0 +1,52 @@
+"""The running total of what a shard has sent to another, by account and asset."""
+
+from __future__ import annotations
+
+import secrets
+from itertools import takewhile
+
+import msgspec
+
+from exchange.errors import ClientFault
+from exchange.feeds.refdata.records import Records, decode_record
+from exchange.model.store.record_store import PutRecord
+from exchange.model.store.shard_moves import OUTBOX, SENT, Debit, Total, units_of
+from exchange.model.wire.codec import encode_command
+from exchange.rpc.ports import Core
+from exchange.rpc.translate.admin_outcome import raise_if_refused
+
+_UNCOUNTED = Debit("", "", "0", "", "")
+"""In place of an unreadable record, which must stay deletable."""
+
+
+async def count_sent(core: Core, key: str, operator: str) -> None:
+    """Add a debit to its total, once, before it leaves the outbox."""
+    records = core.directory.records
+    while (debit := records.decoded_or(OUTBOX, key, Debit, _UNCOUNTED)) and debit.is_counted:
+        own = f"{debit.to_shard}/{key.rpartition('/')[0]}/{debit.asset}"
+        total, seq = records.decoded(SENT, own, Total) or Total(), records.version(OUTBOX, key)
+        if total.seq >= seq:
+            return
+        value = msgspec.json.encode(total.plus(units_of(debit.amount), seq))
+        by = secrets.token_hex(12), operator
+        command = PutRecord(records.version(SENT, own), SENT, own, value, *by)
+        try:
+            raise_if_refused(await core.submit(encode_command(command), 1))
+        except ClientFault as refusal:
+            if refusal.reason != "VERSION_MISMATCH":
+                raise
+            await core.query(lambda _: None)  # lets the copy of the records catch up
+        else:
+            return
+
+
+def debited(records: Records, to_shard: str, account: str, asset: str) -> int:
+    """The total of `MEMBER/ACCOUNT` with what is still in the outbox, in cash units."""
+    total = records.decoded(SENT, f"{to_shard}/{account}/{asset}", Total) or Total()
+    units, prefix = units_of(total.amount), f"{account}/"
+    for key, record in takewhile(lambda x: x[0].startswith(prefix), records.items(OUTBOX, prefix)):
+        debit = decode_record(OUTBOX, key, record.value, Debit)
+        is_new = debit.is_counted and record.version > total.seq
+        if is_new and (debit.to_shard, debit.asset) == (to_shard, asset):
+            units += units_of(debit.amount)
+    return units

@@ -1,0 +1,1 @@
+"""Event batches, read without creating an object per event."""

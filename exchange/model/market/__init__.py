@@ -1,0 +1,1 @@
+"""Instruments and how they trade: auctions, bands, dark books and protections."""

@@ -1,0 +1,1 @@
+"""Risk limits, fees, margin, transfers and payments."""

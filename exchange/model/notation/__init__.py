@@ -1,0 +1,1 @@
+"""How numbers, prices, codes and words are written and parsed."""

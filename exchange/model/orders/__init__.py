@@ -1,0 +1,1 @@
+"""Orders and trades: terms, state, ids and limits."""

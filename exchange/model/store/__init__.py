@@ -1,0 +1,1 @@
+"""Replicated records, and the histories and shards that they describe."""

@@ -1,0 +1,77 @@
+"""Commands that number a shard and carry funds and symbols between shards (R15).
+
+Each command that gives or takes something also writes a record, under compare-and-set and in the
+same step. Whoever carries on after an interruption reads from the records what has happened.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from exchange.model.store.record_store import PutRecord
+
+ID_BITS: Final = 48
+"""Order and trade ids of shard n count up from n << ID_BITS."""
+SESSION_BITS: Final = 26
+"""Its session ids count up from n << SESSION_BITS."""
+SHARDS_MAX: Final = 32
+"""With this many, every id stays below 2**53."""
+
+PARCELS: Final = "shard.parcel"
+"""The namespace of the records that hold a symbol in transit, under the keys `PARCEL/NUMBER`."""
+MOVED_ORDERS_MAX: Final = 500_000
+MOVED_IDS_MAX: Final = 500_000
+"""Retired client order ids that move with a symbol; beyond it the older ones stay behind."""
+
+SHARD_OPERATOR: Final = "shard transfer"
+"""The operator of the cash and position events of a transfer or move. No user has this name."""
+
+
+class SetShardNumber(msgspec.Struct, frozen=True, gc=False):
+    """Give a market that has had no order its own range of order and trade ids."""
+
+    number: int
+    request_id: str
+    operator: str
+
+
+class MoveFunds(msgspec.Struct, frozen=True, gc=False):
+    """Add a signed amount to a balance and write a record, or do neither.
+
+    A debit appends the record's version to its key, so that debits are listed in their order.
+    """
+
+    account_id: int
+    amount: int
+    write: PutRecord
+    currency: str
+    request_id: str
+    operator: str
+    reason: str
+
+
+class ExportSymbol(msgspec.Struct, frozen=True, gc=False):
+    """Put an instrument with its orders, positions and their funds into the records of a parcel."""
+
+    instrument_id: int
+    cancel_session_orders: int
+    write: PutRecord
+    parcel: str
+    request_id: str
+    operator: str
+    reason: str
+
+
+class ImportSymbol(msgspec.Struct, frozen=True, gc=False):
+    """Take in what `ExportSymbol` gave, from a copy of its records, and delete those."""
+
+    write: PutRecord
+    parcel: str
+    request_id: str
+    operator: str
+    reason: str
+
+
+ShardCommand = SetShardNumber | MoveFunds | ExportSymbol | ImportSymbol

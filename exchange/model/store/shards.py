@@ -1,0 +1,87 @@
+"""The shard directory as replicated records, and the ids of each shard."""
+
+from __future__ import annotations
+
+import msgspec
+
+from exchange.model.store.shard_transfer import ID_BITS
+from exchange.model.venue.venue_settings import POLICIES
+
+ENDPOINTS_MAX = 16
+ROWS_MAX = 200
+"""Rows in one request of ShardService."""
+
+MAP, SYMBOLS, SELF = "shard.map", "shard.symbol", "shard.self"
+COPIED, CONTROLS = "shard.copied", "shard.control"
+HALTS = "halt/"
+"""In CONTROLS: with an asset class, or 0 for the market, the key of its last halt or resume."""
+SELF_KEY, HOME_KEY = "name", "home"
+HALTED_KEY = "halted"
+"""In SELF: the time of the last halted start, in nanoseconds. No older resume is replayed."""
+COMPARED = "shard.compared"
+"""On the home shard, by shard: the newest fork of home since which their accounts were compared."""
+PARTIES = "parties"
+"""Says whether the identity service holds party data. The data itself is not in the log."""
+SUB_ACCOUNTS = "auth.sub_accounts"
+SHARED_NAMESPACES = (
+    MAP,
+    SYMBOLS,
+    "auth.user",
+    SUB_ACCOUNTS,
+    "auth.key",
+    "auth.session",
+    POLICIES,
+    "kyc.status",
+    PARTIES,
+)
+"""Copied from the home shard to all others."""
+
+ROUTING_KEY = "lockstep-shards"
+"""gRPC metadata: the number of shards that a routing client knows, or PINNED, or MIRROR."""
+
+PINNED, MIRROR = "pinned", "mirror"
+WRONG_SHARD, STALE_DIRECTORY = "WRONG_SHARD", "STALE_DIRECTORY"
+
+ALREADY_SO = frozenset({"WRONG_PHASE", "ALREADY_ENGAGED", "NOT_ENGAGED"})
+"""Refusals of a market-wide command by a shard that is already in the wanted state."""
+
+
+class ShardEntry(msgspec.Struct, frozen=True):
+    """A shard in the directory; number 0 is home."""
+
+    number: int
+    endpoints: tuple[str, ...]
+
+
+class Placement(msgspec.Struct, frozen=True):
+    """The shard of a symbol. Of two placements, the one with more `moves` is newer."""
+
+    shard: str
+    moves: int = 0
+
+
+class Progress(msgspec.Struct, frozen=True):
+    """How far the mirror has brought a shard, and why it cannot go on."""
+
+    seq: int = 0
+    problem: str = ""
+
+
+class Control(msgspec.Struct, frozen=True):
+    """The last market-wide halt, resume or kill switch command of one scope."""
+
+    rpc: str
+    request: bytes
+    request_id: str
+    operator: str
+    ts_ns: int
+
+
+def id_base(number: int) -> int:
+    """The order and trade ids of a shard start above this."""
+    return number << ID_BITS
+
+
+def shard_number(order_or_trade_id: int) -> int:
+    """The number of the shard that issued an id."""
+    return order_or_trade_id >> ID_BITS

@@ -1,0 +1,1 @@
+"""A venue's edition, settings and readiness for production."""

@@ -1,0 +1,114 @@
+"""Editions: one replicated value that selects a venue's defaults. An explicit setting wins.
+
+A better default that a working program could notice goes into the newest edition's column of
+`DEFAULTS`. The column of a released edition never changes.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from exchange.model.versions.rules_version import RULES_10
+
+EDITIONS: Final = ("0.2", "0.3", "0.4")
+NEWEST_EDITION: Final = EDITIONS[-1]
+
+Value = bool | str
+
+
+class Default(NamedTuple):
+    """One row of the table.
+
+    Attributes:
+        values: in the order of `EDITIONS`.
+        effect: of the newest edition's value.
+        is_safeguard: another value can cost money or break a law, so `exctl doctor` fails on it.
+    """
+
+    values: tuple[Value, Value, Value]
+    effect: str
+    is_safeguard: bool = False
+
+
+_FROM_03, _FROM_04 = (False, True, True), (False, False, True)
+
+DEFAULTS: Final = {
+    "cash_accounts": Default(
+        _FROM_04, "a new account spends only what it holds", is_safeguard=True
+    ),
+    "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
+    "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),
+    "binance_checks_stops": Default(
+        _FROM_03, "a Binance stop that would trigger at once is refused"
+    ),
+    "fix_order_source": Default(
+        _FROM_03, "a FIX order records its session, so only that can retry it"
+    ),
+    "fix.id_scope": Default(("member", "session", "session"), "a ClOrdID belongs to its session"),
+    "fix.keep_parties": Default(_FROM_03, "FIX reports carry the order's parties"),
+    "fix.strict_fields": Default(
+        _FROM_04, "a FIX order with a field that cannot be applied is rejected", is_safeguard=True
+    ),
+    "fix.full_replace": Default(
+        _FROM_04, "a FIX replace that leaves out an instruction is rejected", is_safeguard=True
+    ),
+    "fix.guard_resets": Default(
+        _FROM_04, "a FIX client that alone reset its sequence numbers is refused", is_safeguard=True
+    ),
+    "fix.routing_ids": Default(_FROM_04, "FIX answers return the request's routing ids"),
+    "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
+    "identity.hold_on_hit": Default(
+        _FROM_04,
+        "a sanctions alert blocks withdrawals and orders until a review",
+        is_safeguard=True,
+    ),
+    "itch.messages": Default(("basic", "basic", "full"), "ITCH has day events, pauses and IPOs"),
+    "itch.references": Default(
+        ("anonymous", "anonymous", "order_id"), "ITCH numbers orders as the other protocols do"
+    ),
+    "ouch.strict": Default(
+        _FROM_04, "an OUCH order with a field that cannot be applied is rejected", is_safeguard=True
+    ),
+    "ouch.day_events": Default(_FROM_04, "OUCH sends the start and end of each day"),
+    "reporting.profile": Default(
+        ("basic", "basic", "regulatory"),
+        "a regulatory report that breaks a content rule is refused",
+        is_safeguard=True,
+    ),
+}
+"""A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
+
+
+def default_of(edition: str, key: str) -> Value:
+    """The value that an edition gives a setting."""
+    return DEFAULTS[key].values[EDITIONS.index(edition)]
+
+
+def keys_of_table(table: str) -> dict[str, str]:
+    """The keys of `DEFAULTS` that belong to a configuration table, by their name in it."""
+    return {key.partition(".")[2]: key for key in DEFAULTS if key.startswith(f"{table}.")}
+
+
+def implied_edition(rules_version: int) -> str:
+    """That of a venue which names none. Only 0.2.0 and earlier made venues before rules 10."""
+    return "0.2" if rules_version < RULES_10 else "0.3"
+
+
+def parse_edition(given: object) -> str:
+    """An edition, also from the number 0.4 or the release v0.4.0. Raises ValueError."""
+    text = str(given).strip()
+    name = text.lower().removeprefix("v").removesuffix(".0")
+    if name not in EDITIONS:
+        raise ValueError(f"{text[:40]!r} is not a known edition; choose {', '.join(EDITIONS)}")
+    return name
+
+
+def edition_notice(edition: str, *, is_named: bool) -> str:
+    """The line that a venue prints when it starts."""
+    if is_named and edition == NEWEST_EDITION:
+        return f"edition {edition}"
+    state = f"edition {edition}:" if is_named else "no edition is set:"
+    return (
+        f"{state} this venue has the defaults of release {edition}.0; "
+        f"`exctl edition set {NEWEST_EDITION}` selects the recommended ones"
+    )

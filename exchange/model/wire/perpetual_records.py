@@ -1,0 +1,38 @@
+"""The byte layouts of perpetual futures."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from exchange.model.command import CommandKind as C
+from exchange.model.event import EventKind as E
+from exchange.model.layout import Layout
+from exchange.model.money import perpetual as p
+
+PERPETUAL_TERMS = Layout(
+    p.PerpetualTerms,
+    "instrument_id u32, insurance_account_id u32, tiers list, default_leverage u32,"
+    "funding_interval_ns u64, interest_rate i64, interest_clamp u32, funding_cap u32,"
+    "impact_notional u128, basis_window_ns u64, basis_cap u32, price_band u32, liquidation_fee u32",
+    Layout(p.MarginTier, "notional_cap u128, max_leverage u32, maintenance_rate u32"),
+)
+
+_BY = "request_id id, operator name"
+_LEVERAGE = "account_id u32, instrument_id u32, leverage u32, mode u8"
+_MOVE = "account_id u32, instrument_id u32, isolated u8, amount i256"
+
+PERPETUAL_COMMANDS: dict[int, Layout[Any]] = {
+    C.SET_PERPETUAL: Layout(p.SetPerpetual, f"terms record, {_BY}", PERPETUAL_TERMS),
+    C.SET_LEVERAGE: Layout(p.SetLeverage, f"{_LEVERAGE}, {_BY}"),
+    C.MOVE_MARGIN: Layout(p.MoveMargin, f"{_MOVE}, {_BY}"),
+}
+
+PERPETUAL_EVENTS: dict[int, Layout[Any]] = {
+    E.PERPETUAL_CHANGED: Layout(p.PerpetualChanged, "terms record", PERPETUAL_TERMS),
+    E.LEVERAGE_CHANGED: Layout(p.LeverageChanged, _LEVERAGE),
+    E.MARGIN_MOVED: Layout(p.MarginMoved, f"{_MOVE}, currency name"),
+    E.FUNDING_FIXED: Layout(
+        p.FundingFixed,
+        "instrument_id u32, funding_ts_ns u64, rate i64, mark i64, open_interest i256",
+    ),
+}

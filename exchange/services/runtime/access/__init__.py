@@ -1,0 +1,1 @@
+"""Serving clients: listeners, authentication, approvals and the gRPC server."""

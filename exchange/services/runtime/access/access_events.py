@@ -1,0 +1,82 @@
+"""Carries access events from gateways to a node, and from all nodes to the audit service."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
+
+from exchange.api.v1 import runtime_service_pb2 as pb
+from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
+from exchange.client import ClientError
+from exchange.rpc.access.access_log import AccessLog
+from exchange.services.runtime.link.cluster_link import ClusterLink, NodeLink, log
+
+REPORT_EVENTS = 500
+RESUBSCRIBE_S = 0.5
+
+
+class AccessReporter:
+    """Forwards one service's access log, at least once."""
+
+    def __init__(self, link: ClusterLink, name: str) -> None:
+        self.log = AccessLog(name)
+        self._link = link
+        self._sent = 0
+
+    async def flush(self) -> None:
+        """Send what is new. After a failure it stays buffered for the next call."""
+        while self._sent < self.log.count and self._link.connected:
+            events = self.log.read(self._sent, REPORT_EVENTS)
+            if lost := events[0].number - self._sent - 1:
+                log.warning("%d access events of %s overflowed its buffer", lost, self.log.gateway)
+            try:
+                api = self._link.client.api(RuntimeServiceStub)
+                await api.ReportAccessEvents(pb.ReportAccessEventsRequest(events=events))
+            except ClientError as error:
+                log.warning("cannot report access events yet: %s", error)
+                return
+            self._sent = events[-1].number
+
+
+async def unread_access_logs(link: ClusterLink, after: Mapping[str, int]) -> dict[str, int]:
+    """The newest number of each answering node's log that has events beyond `after`."""
+    request = pb.SubscribeAccessEventsRequest(after=after)
+
+    async def first_page(node: NodeLink) -> pb.SubscribeAccessEventsResponse | None:
+        async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
+            return await anext(stream, None)
+
+    pages = await asyncio.gather(*(first_page(node) for node in link.nodes if node.role))
+    return {page.events[0].log_id: page.last_number for page in pages if page and page.events}
+
+
+async def read_access_events(
+    link: ClusterLink, after: Mapping[str, int]
+) -> AsyncGenerator[list[pb.AccessEvent], None]:
+    """Pages from every node's log, each log in order."""
+    cursors = dict(after)
+    pages: asyncio.Queue[list[pb.AccessEvent] | ClientError] = asyncio.Queue(len(link.nodes))
+
+    async def follow(node: NodeLink) -> None:
+        while True:
+            if node.role:
+                request = pb.SubscribeAccessEventsRequest(after=cursors)
+                try:
+                    async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
+                        async for message in stream:
+                            if events := list(message.events):
+                                cursors[events[-1].log_id] = events[-1].number
+                                await pages.put(events)
+                except ClientError as error:
+                    await pages.put(error)
+            await asyncio.sleep(RESUBSCRIBE_S)
+
+    tasks = [asyncio.create_task(follow(node)) for node in link.nodes]
+    try:
+        while not isinstance(page := await pages.get(), ClientError):
+            yield page
+        raise page
+    finally:
+        for task in tasks:
+            task.cancel()

@@ -1,0 +1,125 @@
+"""A feed's private SQLite file: rows that can be rebuilt, and the state they belong to."""
+
+from __future__ import annotations
+
+import sqlite3
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Any, Protocol, TypeVar
+
+import msgspec
+
+from exchange.client.feeds.events import Position
+from exchange.feeds.market.public_market import MarketImage
+from exchange.model.versions.stored_format import Unreadable, check_format, decode_stored
+from exchange.services.runtime.context import Context
+from exchange.services.runtime.state.rebuilding import move_aside, set_aside
+from exchange.services.runtime.state.rewinding import Rewind
+
+
+class _WithImage(Protocol):
+    image: MarketImage
+
+
+T = TypeVar("T")
+S = TypeVar("S", bound=_WithImage)
+
+CHECKPOINT_S = 5.0
+CHECKPOINT_SHARE = 0.01
+"""Large markets are saved less often, so that saving takes this share of the time at most."""
+
+
+class LocalCache:
+    """Rows written since the last checkpoint are rolled back by a crash, and written again."""
+
+    def __init__(self, path: Path | str, schema: str) -> None:
+        self.db, self._path = sqlite3.connect(path), path
+        try:
+            check_format(str(path), self.db.execute("PRAGMA user_version").fetchone()[0] or 1)
+            self.db.executescript(
+                "PRAGMA page_size = 16384; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
+                "CREATE TABLE IF NOT EXISTS checkpoint (id INTEGER PRIMARY KEY, state BLOB);"
+                f"PRAGMA user_version = 1; {schema}"
+            )
+        except BaseException:
+            self.db.close()
+            raise
+        self._due = 0.0
+        self._saved_seq = -1
+
+    def load(self, kind: type[T]) -> T | None:
+        """The state of the last checkpoint. Raises Unreadable."""
+        row = self.db.execute("SELECT CAST(state AS BLOB) FROM checkpoint").fetchone()
+        what = f"the checkpoint in {self._path}"
+        return decode_stored(what, row[0] or b"", kind, "it is discarded") if row else None
+
+    def checkpoint(self, seq: int, state: Callable[[], object], *, at_once: bool = False) -> None:
+        """Commit the rows together with the state after event `seq`, if that is due."""
+        if seq == self._saved_seq or (time.monotonic() < self._due and not at_once):
+            return
+        begun = time.thread_time()
+        self.db.execute("REPLACE INTO checkpoint VALUES (1, ?)", (msgspec.json.encode(state()),))
+        self.db.commit()
+        pause_s = max(CHECKPOINT_S, (time.thread_time() - begun) / CHECKPOINT_SHARE)
+        self._due, self._saved_seq = time.monotonic() + pause_s, seq
+
+    def clear(self) -> None:
+        """Forget everything."""
+        for (table,) in list(self.db.execute("SELECT name FROM sqlite_master WHERE type='table'")):
+            self.db.execute(f"DELETE FROM {table}")  # noqa: S608 - our own tables
+        self.db.commit()
+
+    def close(self) -> None:
+        """Close the file."""
+        self.db.close()
+
+
+def open_cache(
+    ctx: Context[Any], name: str, schema: str, kind: type[T]
+) -> tuple[LocalCache, T | None]:
+    """A service's cache and its state. One that cannot be read is replaced by an empty one."""
+    path = ctx.data_dir / name
+
+    def discard_if_damage_ended_the_run() -> None:
+        has_failed = ctx.failure.done() and not ctx.failure.cancelled()
+        if has_failed and _is_damage(error := ctx.failure.result()):
+            set_aside(ctx.alarm, path, f"{path} is damaged ({error})")
+
+    ctx.cleanup.callback(discard_if_damage_ended_the_run)
+    try:
+        with ExitStack() as opened:
+            cache = opened.enter_context(closing(LocalCache(path, schema)))
+            state = cache.load(kind)
+            ctx.cleanup.push(opened.pop_all())
+            return cache, state
+    except Unreadable as error:
+        set_aside(ctx.alarm, path, error)
+    except sqlite3.DatabaseError as error:
+        if not _is_damage(error):
+            raise
+        set_aside(ctx.alarm, path, f"{path} is damaged ({error})")
+    return ctx.cleanup.enter_context(closing(LocalCache(path, schema))), None
+
+
+async def open_rewound_cache(
+    ctx: Context[Any], name: str, schema: str, kind: type[S]
+) -> tuple[LocalCache, S | None, Rewind | None]:
+    """As `open_cache`, with an empty cache in place of one that must go back."""
+    cache, state = open_cache(ctx, name, schema, kind)
+    image = state.image if state else MarketImage()
+    held = {0: Position(image.seq, image.ts_ns)}
+    if rewind := await ctx.rewinds.due(held, without_fork=True):
+        path, suffix = ctx.data_dir / name, f".before-{rewind.tag}"
+        cache.close()
+        move_aside(path, suffix)
+        await ctx.rewinds.done(rewind, f"starting again; the former state is {path}{suffix}")
+        cache = ctx.cleanup.enter_context(closing(LocalCache(path, schema)))
+    return cache, state, rewind
+
+
+def _is_damage(error: BaseException) -> bool:
+    """Unlike a full disk or a locked file."""
+    code = getattr(error, "sqlite_errorcode", 0) & 0xFF
+    return code in {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB}

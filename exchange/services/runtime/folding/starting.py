@@ -1,0 +1,40 @@
+"""Where a feed starts reading: its checkpoint, else the first event, else a snapshot."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import aclosing
+from typing import Any
+
+from exchange.client import ClientError, SeqNotAvailableError
+from exchange.feeds.market.public_market import MarketImage, PublicMarket
+from exchange.services.runtime import Context, Page, Position
+from exchange.services.runtime.folding.local_cache import LocalCache
+
+
+async def is_pruned(ctx: Context[Any], image: MarketImage) -> bool:
+    """Whether the events after an image are in neither log, history nor archive."""
+    try:
+        async with aclosing(ctx.events(Position(image.seq, image.ts_ns))) as pages:
+            await anext(pages)
+    except SeqNotAvailableError as error:
+        ctx.log.warning("cannot continue after event %d: %s", image.seq, error.message)
+        return True
+    return False
+
+
+async def follow(
+    ctx: Context[Any],
+    market: PublicMarket,
+    cache: LocalCache,
+    state: Callable[[], object],
+    **options: Any,
+) -> AsyncIterator[Page]:
+    """The pages after a market's position, with a checkpoint whenever one is due."""
+    try:
+        async for page in ctx.events(Position(market.seq, market.ts_ns), **options):
+            yield page
+            cache.checkpoint(market.seq, state)
+    except ClientError:  # the next start must meet the same obstacle at once
+        cache.checkpoint(market.seq, state, at_once=True)
+        raise

@@ -1,0 +1,1 @@
+"""Runs services: processes, roles, restarts and health."""

@@ -1,0 +1,163 @@
+"""A set of services on one event loop, with the connections and tasks that they share."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Coroutine
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from typing import Any
+
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.errors import OperatorFault
+from exchange.services.runtime.access.authentication import Verifier
+from exchange.services.runtime.context import Shared
+from exchange.services.runtime.hosting.runner import Runner
+from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
+from exchange.services.runtime.link.cluster_link import ClusterLink, log
+from exchange.services.runtime.link.reference_data import ReferenceData
+from exchange.services.runtime.link.shard_logs import ShardLogs
+from exchange.services.runtime.settings import Plan
+
+POLL_S = 0.01
+PATIENCE_S = 5.0
+REPORT_S = 0.5
+
+
+class ServiceHost:
+    """`await start()`, then `await stop()`, also after a failed start."""
+
+    shared: Shared
+
+    def __init__(self, plan: Plan) -> None:
+        self.runners: dict[str, Runner] = {}
+        self._plan = plan
+        self._tasks: list[asyncio.Task[None]] = []
+        self._cleanup = AsyncExitStack()
+
+    async def start(self) -> None:
+        """Wait for the cluster, then launch the services. Raises OperatorFault."""
+        settings, placement = self._plan.settings, self._plan.placement
+        if placement:
+            role = "" if placement.is_first else placement.role
+            link = ClusterLink(settings, process_instance(placement.instance, role))
+        else:
+            lock = await asyncio.to_thread(DirectoryLock, Path(settings.data_dir))
+            self._cleanup.callback(lock.close)
+            link = ClusterLink(settings, lock.instance)
+        self._cleanup.push_async_callback(link.close)
+        reference = ReferenceData(link)
+        verifier = Verifier(link, reference, settings.tls)
+        logs = ShardLogs(settings, link, reference)
+        self._cleanup.push_async_callback(logs.close)
+        traces = None
+        if settings.tracing.endpoint:
+            from exchange.rpc.order_traces import OrderTraces
+
+            traces = OrderTraces(settings.tracing, "lockstep-services", link.instance)
+            self._cleanup.push_async_callback(asyncio.to_thread, traces.close)
+        self.shared = Shared(self._plan, link, reference, verifier, logs, traces)
+        link.statuses = self.statuses
+        for node in link.nodes:
+            self._spawn(link.keep_reporting(node))
+        await _until_connected(link)
+        await reference.load()
+        self._spawn(reference.follow())
+        self._spawn(verifier.keep_checking())
+        self._spawn(self._keep_flushing())
+        await self._open_shards()
+        if settings.metrics_listen:
+            from exchange.services.runtime.hosting.monitoring import keep_posting, serve_monitoring
+
+            if placement and not placement.is_first:
+                self._spawn(keep_posting(self.shared, self.runners, placement))
+            else:
+                self._cleanup.callback((await serve_monitoring(self.shared, self.runners)).close)
+        for name in self._plan.services:
+            self.runners[name] = Runner(name, self.shared)
+
+    async def settle(self, timeout_s: float) -> None:
+        """Wait until no service is still starting, and the cluster knows their state."""
+        deadline = time.monotonic() + timeout_s
+        while time.monotonic() < deadline:
+            if all(runner.context.state != "starting" for runner in self.runners.values()):
+                break
+            await asyncio.sleep(POLL_S)
+        await self.shared.link.report()
+
+    async def watch(self, timeout_s: float) -> None:
+        """Wait for a while. Raises what ended a shared task; the process cannot go on then."""
+        first = asyncio.FIRST_COMPLETED
+        for task in (await asyncio.wait(self._tasks, timeout=timeout_s, return_when=first))[0]:
+            task.result()
+
+    def statuses(self) -> list[ServiceStatus]:
+        """The health of each service."""
+        return [runner.status() for runner in self.runners.values()]
+
+    @property
+    def endpoints(self) -> dict[str, str]:
+        """Endpoints by protocol; a service's gRPC port is under `NAME-grpc`."""
+        ouch = self.shared.link.ouch_endpoint
+        return {
+            f"{name}-grpc" if protocol == "grpc" else protocol: endpoint
+            for name, runner in self.runners.items()
+            for protocol, endpoint in runner.context.endpoints.items()
+        } | ({"ouch": ouch} if ouch else {})
+
+    async def stop(self) -> None:
+        """Stop the services, deregister and disconnect."""
+        await asyncio.gather(*(runner.stop() for runner in self.runners.values()))
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        with suppress(TimeoutError):  # the cluster may have stopped first
+            await asyncio.wait_for(self._flush(), 2 * REPORT_S)
+        await self._cleanup.aclose()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        self._tasks.append(asyncio.create_task(work))
+
+    async def _open_shards(self) -> None:
+        """Connect to all shards for the spanning services, which restart when the list changes."""
+        names = [name for name, service in self._plan.services.items() if service.spans]
+        self.shared.logs.check(names)
+        opened = asyncio.Event()
+
+        def on_opened() -> None:
+            opened.set()
+            for name in self.runners.keys() & names:
+                self.runners[name].restart()
+
+        if names:
+            self.shared.logs.covering = names
+            self._spawn(self.shared.logs.follow(on_opened))
+            while not opened.is_set():
+                await self.watch(POLL_S)
+
+    async def _keep_flushing(self) -> None:
+        while True:
+            await asyncio.sleep(REPORT_S)
+            await self._flush()
+
+    async def _flush(self) -> None:
+        for runner in list(self.runners.values()):
+            await runner.reporter.flush()
+
+
+async def _until_connected(link: ClusterLink) -> None:
+    warn_at = time.monotonic() + PATIENCE_S
+    while not link.latest.auth_mode:
+        is_late = time.monotonic() > warn_at
+        refused = [node.problem for node in link.nodes if node.is_refused]
+        if refused and (is_late or len(refused) == len(link.nodes)):
+            raise OperatorFault(
+                "the cluster refuses the services; set cluster.token_file to the token of an "
+                f"operator or of a user with role service ({refused[0]})"
+            )
+        if is_late:
+            warn_at += 6 * PATIENCE_S
+            for node in link.nodes:
+                log.warning("waiting for %s: %s", node.client.endpoints[0], node.problem)
+        await asyncio.sleep(POLL_S)

@@ -1,0 +1,180 @@
+"""The main function of a service process."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import json
+import os
+import signal
+import sys
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import uvloop
+
+from exchange.errors import OperatorFault
+from exchange.files.text import replace_text
+from exchange.rpc.access.open_files import raise_open_files
+from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.state.rewinding import OtherLog
+from exchange.services.runtime.state.store_errors import CannotOpenStore
+
+SETTLE_S = 20.0
+WATCH_S = 1.0
+STOP_S = 20.0
+
+
+class Started(msgspec.Struct, frozen=True):
+    """The state of one process's services after their first start.
+
+    Attributes:
+        notes: alarms and announcements.
+        faults: errors in the configuration.
+        store_faults: databases that cannot be opened.
+    """
+
+    services: list[str]
+    any_runs: bool
+    notes: list[str]
+    faults: list[str]
+    store_faults: list[str]
+
+
+class EndpointsFile:
+    """services.json. A full disk must not stop the services that need none."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._written: dict[str, str] | None = None
+        self._problem = ""
+
+    def create(self, endpoints: dict[str, str]) -> list[str]:
+        """Write it for the first time. Returns a line for the user if that fails."""
+        problem = self._write(endpoints)
+        return [f"cannot write {self._path}: {problem}"] if problem else []
+
+    def keep_current(self, endpoints: dict[str, str]) -> None:
+        """Write it again if it differs or is gone."""
+        if endpoints != self._written or not self._path.exists():
+            before, self._problem = self._problem, self._write(endpoints)
+            if self._problem not in {"", before}:
+                log.warning("%s is out of date: %s", self._path, self._problem)
+
+    def remove(self) -> None:
+        """The services stop."""
+        self._path.unlink(missing_ok=True)
+
+    def _write(self, endpoints: dict[str, str]) -> str:
+        try:
+            replace_text(self._path, json.dumps(endpoints, indent=2) + "\n")
+        except OSError as error:
+            return str(error.strerror)
+        self._written = endpoints
+        return ""
+
+
+def serve(
+    plan: Plan, endpoints_file: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+) -> None:
+    """Run services until SIGINT or SIGTERM. Raises OperatorFault and ClientError.
+
+    Args:
+        plan: what to run.
+        endpoints_file: kept current while the process runs.
+        on_ready: gets the lines that describe the started services.
+        supervised: also stop when stdin closes, and keep running if a service cannot start.
+    """
+    work = partial(_run, path=endpoints_file, on_ready=on_ready, supervised=supervised)
+    run_host(plan, work, sys.stdin.fileno() if supervised else None)
+
+
+def run_host(
+    plan: Plan, work: Callable[[ServiceHost], Coroutine[Any, Any, None]], lifeline: int | None
+) -> None:
+    """Run `work` until SIGINT, SIGTERM or the end of the file `lifeline`; then stop the host."""
+
+    async def main() -> None:
+        loop, host = asyncio.get_running_loop(), ServiceHost(plan)
+        task = loop.create_task(work(host))
+        for number in (signal.SIGINT, signal.SIGTERM):
+            loop.add_signal_handler(number, task.cancel)
+        if lifeline is not None:
+            loop.add_reader(lifeline, lambda: (loop.remove_reader(lifeline), task.cancel()))
+        try:
+            with suppress(asyncio.CancelledError):
+                await task
+        finally:
+            await stop_in_time(host)
+
+    raise_open_files()
+    uvloop.run(main())
+
+
+async def stop_in_time(host: ServiceHost) -> None:
+    """Stop in bounded time. The stores survive a kill, so what hangs is only named in the log."""
+    stopping = asyncio.create_task(host.stop())
+    if (await asyncio.wait([stopping], timeout=STOP_S))[0]:
+        stopping.result()
+        return
+    frames = (frame for task in asyncio.all_tasks() for frame in task.get_stack(limit=1))
+    places = sorted({f"{one.f_code.co_qualname}:{one.f_lineno}" for one in frames})
+    log.error("the services did not stop within %g s; waiting in %s", STOP_S, ", ".join(places))
+    os._exit(1)
+
+
+async def start(host: ServiceHost) -> Started:
+    """Start the services, and wait until they run or have failed."""
+    await host.start()
+    await host.settle(SETTLE_S)
+    gc.freeze()
+    gc.set_threshold(20_000)  # at the default of 700, requests in flight are scanned over and over
+    any_runs = any(runner.error is None for runner in host.runners.values())
+    started = Started(list(host.runners), any_runs, [], [], [])
+    for name, runner in host.runners.items():
+        if isinstance(runner.error, CannotOpenStore):
+            started.store_faults.append(f"{name}: {runner.error}")
+        elif isinstance(runner.error, OperatorFault) and not isinstance(runner.error, OtherLog):
+            started.faults.append(f"{name}: {runner.error}")
+        alarms = runner.context.alarms.values()
+        started.notes.extend(f"alarm on service {name}: {text}" for text in alarms)
+        started.notes.extend(runner.context.announcements)
+    return started
+
+
+def describe(
+    processes: Sequence[Started], endpoints: Mapping[str, str], *, supervised: bool
+) -> list[str]:
+    """The lines to print. Unless `supervised`, raises OperatorFault if waiting would not help."""
+    faults = [text for one in processes for text in one.faults]
+    if not any(one.any_runs for one in processes):
+        faults += [text for one in processes for text in one.store_faults]
+    if faults and not supervised:
+        raise OperatorFault(faults[0])
+    names = [name for one in processes for name in one.services]
+    names = sorted(set(names)) if len(processes) > 1 else names
+    return [
+        f"services: {', '.join(names) or 'none'}",
+        *(f"  {key:<8} {to}" for key, to in endpoints.items() if "-" not in key),
+        *dict.fromkeys(note for one in processes for note in one.notes),
+    ]
+
+
+async def _run(
+    host: ServiceHost, path: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+) -> None:
+    lines = describe([await start(host)], host.endpoints, supervised=supervised)
+    file = EndpointsFile(path)
+    on_ready(lines + file.create(host.endpoints))
+    try:
+        while True:
+            file.keep_current(host.endpoints)
+            await host.watch(WATCH_S)
+    finally:
+        file.remove()

@@ -1,0 +1,71 @@
+"""The main function of a forked process that runs the services of one role."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+from typing import NoReturn
+
+import msgspec
+
+from exchange.client import ClientError
+from exchange.errors import OperatorFault
+from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.hosting.process import WATCH_S, Started, run_host, start
+from exchange.services.runtime.hosting.roles import Role
+from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.settings import Plan
+from storage.platform import die_with_parent, lower_priority, name_process
+
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+
+
+class Report(msgspec.Struct, frozen=True):
+    """One line to the parent.
+
+    Attributes:
+        endpoints: those that changed; "" for one that is gone.
+        started: once, when no service is starting any more.
+        fault: why the process exits.
+    """
+
+    endpoints: dict[str, str] = {}
+    started: Started | None = None
+    fault: str = ""
+
+
+def run_worker(plan: Plan, role: Role, channel: socket.socket, parent: int) -> NoReturn:
+    """Serve until SIGINT, SIGTERM or the parent's end, then exit. Call it right after the fork."""
+
+    def send(report: Report) -> None:
+        channel.sendall(msgspec.json.encode(report) + b"\n")
+
+    async def work(host: ServiceHost) -> None:
+        started = await start(host)
+        send(Report(reported := host.endpoints, started))
+        while True:
+            await host.watch(WATCH_S)
+            if (now := host.endpoints) != reported:
+                both = dict.fromkeys(reported, "") | now
+                send(Report({key: to for key, to in both.items() if to != reported.get(key)}))
+                reported = now
+
+    code = 1
+    try:
+        die_with_parent(parent)
+        os.setsid()  # Linux may share the CPU by session; and Ctrl-C is for the parent
+        name_process(f"lockstep-{role.name}")
+        for number in STOP_SIGNALS:
+            signal.signal(number, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
+        if role.nice:
+            lower_priority(role.nice)
+        run_host(plan, work, channel.fileno())
+        code = 0
+    except (OperatorFault, ClientError) as error:
+        send(Report(fault=str(error)))
+    except BaseException:  # outermost: it must not unwind into the parent's stack
+        log.exception("process %s failed", role.name)
+    finally:
+        os._exit(code)

@@ -1,0 +1,1 @@
+"""What the service processes of one host share: memory, ports and the directory lock."""

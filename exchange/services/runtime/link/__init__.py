@@ -1,0 +1,1 @@
+"""A process's connections to the nodes: streams, reference data, leases and positions."""

@@ -1,0 +1,1 @@
+"""Calls that leave the venue: mail, webhooks and other exchanges."""

@@ -1,0 +1,1 @@
+"""Data that one service reads from another."""

@@ -1,0 +1,49 @@
+"""The venue's public announcements, kept as replicated records that every gateway reads."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from datetime import UTC, datetime
+from typing import Annotated, Any
+
+import msgspec
+
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.services.runtime.context import Context
+
+NAMESPACE = "announcement"
+POLL_S = 1.0
+Moment = Annotated[datetime, msgspec.Meta(tz=True)]
+
+
+class Announcement(msgspec.Struct, frozen=True, rename="camel"):
+    """A message from the venue to everybody."""
+
+    id: str
+    headline: str
+    text: str
+    urgent: bool
+    published_at: Moment
+    expires_at: Moment
+
+
+def current_announcements(ctx: Context[Any]) -> list[Announcement]:
+    """Those in force, oldest first. One that cannot be read raises an alarm."""
+    found, problem, now = [], "", datetime.now(UTC)
+    for key, record in ctx.records.items(NAMESPACE):
+        try:
+            found.append(decode_record(NAMESPACE, key, record.value, Announcement))
+        except UnreadableRecord as error:
+            problem = error.message
+    ctx.alarm(NAMESPACE, problem)
+    return sorted((one for one in found if now < one.expires_at), key=lambda one: one.published_at)
+
+
+async def watch_announcements(ctx: Context[Any]) -> AsyncIterator[list[Announcement]]:
+    """Those in force: now, and whenever one is published, is withdrawn or expires."""
+    shown = None
+    while True:
+        if (found := current_announcements(ctx)) != shown:
+            yield (shown := found)
+        await asyncio.sleep(POLL_S)

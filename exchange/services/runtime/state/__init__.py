@@ -1,0 +1,1 @@
+"""A service's database or checkpoint, and how it is rewound and rebuilt."""

@@ -1,0 +1,312 @@
+"""A service's SQL database: migrations, and results saved together with the stream position."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+import zlib
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from typing import Any, TypeVar
+
+import sqlalchemy as sa
+
+# Not deferred: Alembic's circular imports fail if several stores' threads run them at once.
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+
+from exchange.client.feeds.events import Position
+from exchange.errors import OperatorFault
+from exchange.files.extras import install_hint
+from exchange.model.versions.stored_format import check_format
+from exchange.redaction import conceal
+from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreUnavailable
+
+T = TypeVar("T")
+Migration = Callable[[Operations], None]
+"""One step of a store's version, which covers its tables and the documents in their rows.
+
+A released step never changes, so it must not use the live table definitions.
+"""
+
+TIMEOUT_S = 15.0
+READ_TIMEOUTS, MIGRATION_TIMEOUTS = 4, 40
+READERS = 4
+"""Threads of one store. Stuck queries must not take those that other services share."""
+
+STATE = sa.Table(
+    "service_state",
+    sa.MetaData(),
+    sa.Column("service", sa.String(64), primary_key=True),
+    sa.Column("schema_version", sa.Integer, nullable=False, default=0),
+    sa.Column("seq", sa.BigInteger, nullable=False, default=0),
+    sa.Column("ts_ns", sa.BigInteger, nullable=False, default=0),
+)
+
+
+class Store:
+    """Runs transactions off the event loop: writes in order on one thread, reads beside them.
+
+    Attributes:
+        positions: up to where each shard's results are stored, by its number.
+        marks: numbers that the runtime keeps with the positions, by name.
+        on_gap: called with a shard's number and its `gap`.
+        on_failure: called when a write fails for the database's sake. Its outcome is unknown then,
+            so the owner must start again from what is stored.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        url: str | sa.URL,
+        on_stored: Mapping[int, Callable[[Position], None]] | None = None,
+        *,
+        timeout_s: float = TIMEOUT_S,
+    ) -> None:
+        self.name = name
+        self.engine = _engine(name, url, timeout_s)
+        self.on_failure: Callable[[StoreUnavailable], None] = lambda _: None
+        self.on_gap: Callable[[int, int], None] = lambda *_: None
+        self.marks: dict[str, int] = {}
+        self._timeout_s = timeout_s
+        self._writing_since: float | None = None
+        self._readers = ThreadPoolExecutor(READERS, f"{name}-reader")
+        self._on_stored = on_stored or {0: lambda _: None}
+        self.positions = dict.fromkeys(self._on_stored, Position())
+        self._writer = ThreadPoolExecutor(1, f"{name}-store")
+
+    @property
+    def position(self) -> Position:
+        """Up to where the results of the process's own cluster are stored."""
+        return self.positions[0]
+
+    @property
+    def writing_s(self) -> float:
+        """How long the running write has taken so far."""
+        since = self._writing_since
+        return 0.0 if since is None else time.monotonic() - since
+
+    async def migrate(self, migrations: Sequence[Migration]) -> None:
+        """Apply the migrations that the database lacks, all or none, and load the position."""
+
+        def run() -> dict[int, Position]:
+            with self.engine.begin() as db:
+                self.allow(db, MIGRATION_TIMEOUTS)
+                return self._migrate(db, migrations)
+
+        try:
+            self.positions = await asyncio.get_running_loop().run_in_executor(self._writer, run)
+        except sa.exc.DatabaseError as error:
+            raise CannotOpenStore(f"cannot open {self.engine.url}: {error.orig}") from error
+
+    async def extend(self, additions: Sequence[Migration]) -> None:
+        """Apply steps that older releases may ignore. They leave the store's version alone."""
+
+        def run(db: sa.Connection) -> dict[int, Position]:
+            for addition in additions[self.marks.get("additions", 0) :]:
+                addition(Operations(MigrationContext.configure(db)))
+            self.save_mark(db, "additions", len(additions))
+            return {}
+
+        if self.marks.get("additions", 0) < len(additions):
+            await self.move(run)
+
+    async def read(self, work: Callable[[sa.Connection], T]) -> T:
+        """Run `work` on a consistent view."""
+
+        def run() -> T:
+            with self.engine.connect() as db:
+                if db.dialect.name == "postgresql":
+                    db.execution_options(isolation_level="REPEATABLE READ")
+                    _set_patience(db, READ_TIMEOUTS * self._timeout_s)
+                return work(db)
+
+        try:
+            return await asyncio.get_running_loop().run_in_executor(self._readers, run)
+        except sa.exc.OperationalError as error:
+            raise self._unavailable(error) from error
+
+    async def write(
+        self,
+        work: Callable[[sa.Connection], T],
+        *,
+        position: Position | Mapping[int, Position] | None = None,
+    ) -> T:
+        """Run `work` in a transaction that also saves `position`, or those of some shards."""
+        reached = {0: position} if isinstance(position, Position) else dict(position or {})
+
+        def run() -> T:
+            self._writing_since = time.monotonic()
+            try:
+                with self.engine.begin() as db:
+                    self.allow(db, 1)
+                    for shard, to in reached.items():
+                        self._advance(db, shard, to)
+                    result = work(db)
+            finally:
+                self._writing_since = None
+            self.positions |= reached
+            return result
+
+        try:
+            result = await asyncio.get_running_loop().run_in_executor(self._writer, run)
+        except sa.exc.OperationalError as error:
+            self.on_failure(failure := self._unavailable(error))
+            raise failure from error
+        for shard, to in reached.items():
+            self._on_stored[shard](to)
+        return result
+
+    async def move(self, work: Callable[[sa.Connection], Mapping[int, Position]]) -> None:
+        """Run a long transaction whose result is the new positions, which may be earlier ones."""
+
+        def run(db: sa.Connection) -> Mapping[int, Position]:
+            self.allow(db, MIGRATION_TIMEOUTS)
+            for shard, position in (moved := work(db)).items():
+                self._advance(db, shard, position)
+            return moved
+
+        self.positions |= await self.write(run)
+
+    def reach(self, shard: int) -> int:
+        """The newest event for which `note_reach` was called."""
+        return self.marks.get(f"reach{shard}", 0)
+
+    def note_reach(self, db: sa.Connection, shard: int, seq: int) -> None:
+        """Say that a transaction stores results beyond the position, which a fork may take back."""
+        if seq > self.reach(shard):
+            self.save_mark(db, f"reach{shard}", seq)
+
+    def gap(self, shard: int) -> int:
+        """The newest event of a shard that was pruned before it was stored; 0 if there is none."""
+        return self.marks.get(f"gap{shard}", 0)
+
+    async def note_gap(self, shard: int, seq: int) -> None:
+        """Keep the service unhealthy until it is rebuilt: events up to `seq` are missing."""
+        await self.write(lambda db: self.save_mark(db, f"gap{shard}", seq))
+        self.on_gap(shard, seq)
+
+    async def skip(self, shard: int, position: Position) -> None:
+        """`note_gap`, and go on after a position."""
+        await self.note_gap(shard, position.seq)
+        await self.write(lambda _: None, position={shard: position})
+
+    def save_mark(self, db: sa.Connection, key: str, value: int) -> None:
+        """Set one of the `marks`; 0 removes it."""
+        db.execute(STATE.delete().filter_by(service=f"{self.name}!{key}"))
+        self.marks.pop(key, None)
+        if value:
+            db.execute(STATE.insert().values(service=f"{self.name}!{key}", seq=value))
+            self.marks[key] = value
+
+    async def rows(self, query: sa.Executable) -> Sequence[sa.Row[Any]]:
+        """The rows of one query."""
+        return await self.read(lambda db: db.execute(query).all())
+
+    async def execute(self, statement: sa.Executable) -> int:
+        """Commit one statement; returns how many rows it changed."""
+        return await self.write(lambda db: db.execute(statement).rowcount)
+
+    async def purge(self) -> None:
+        """Rewrite an SQLite database, so that its files hold no trace of deleted rows."""
+
+        def run() -> None:
+            with closing(self.engine.raw_connection()) as connection:
+                for statement in ("VACUUM", "PRAGMA wal_checkpoint(TRUNCATE)"):
+                    connection.cursor().execute(statement)
+
+        if self.engine.dialect.name == "sqlite":
+            await asyncio.get_running_loop().run_in_executor(self._writer, run)
+
+    async def close(self) -> None:
+        """Finish the running write and disconnect."""
+        self._readers.shutdown(wait=False, cancel_futures=True)
+        await asyncio.to_thread(self._writer.shutdown)
+        self.engine.dispose()
+
+    def allow(self, db: sa.Connection, timeouts: int) -> None:
+        """Give each statement of a writing transaction this many times the timeout.
+
+        The server gets limits too, so that it frees the locks of a client that it no longer hears.
+        """
+        if db.dialect.name == "postgresql":
+            limit_ms = min(int(2000 * timeouts * self._timeout_s), 2**31 - 1)
+            db.exec_driver_sql(
+                f"SELECT set_config('statement_timeout', '{limit_ms}', true), "
+                f"set_config('idle_in_transaction_session_timeout', '{limit_ms}', true)"
+            )
+            _set_patience(db, timeouts * self._timeout_s)
+
+    def _unavailable(self, error: sa.exc.DBAPIError) -> StoreUnavailable:
+        return StoreUnavailable(f"the {self.name} database is unavailable: {error.orig}")
+
+    def _row_of(self, shard: int) -> str:
+        return f"{self.name}@{shard}" if shard else self.name
+
+    def _advance(self, db: sa.Connection, shard: int, position: Position) -> None:
+        own = STATE.c.service == self._row_of(shard)
+        row = STATE.update().where(own, STATE.c.seq == self.positions[shard].seq)
+        if not db.execute(row.values(position._asdict())).rowcount:
+            raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
+
+    def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
+        if db.dialect.name == "postgresql":  # services may share a database and start together
+            db.execute(sa.select(sa.func.pg_advisory_xact_lock(zlib.crc32(STATE.name.encode()))))
+        STATE.create(db, checkfirst=True)
+        own, positions = STATE.c.service == self.name, {}
+        for shard in self.positions:
+            row = db.execute(STATE.select().filter_by(service=self._row_of(shard))).first()
+            if row is None:
+                db.execute(STATE.insert().values(service=self._row_of(shard)))
+            positions[shard] = Position(row.seq, row.ts_ns) if row else Position()
+        marked = STATE.select().where(STATE.c.service.startswith(f"{self.name}!", autoescape=True))
+        self.marks = {row.service.partition("!")[2]: row.seq for row in db.execute(marked)}
+        state = db.execute(STATE.select().where(own)).one()
+        if state.schema_version:
+            what = f"the {self.name} store {self.engine.url}"
+            check_format(what, state.schema_version, len(migrations))
+        for migration in migrations[state.schema_version :]:
+            migration(Operations(MigrationContext.configure(db)))
+        db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
+        return positions
+
+
+def _set_patience(db: sa.Connection, seconds: float) -> None:
+    connection: Any = db.connection.dbapi_connection
+    if db.dialect.driver == "psycopg":
+        connection.patience_s = seconds
+
+
+def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
+    try:
+        url = sa.make_url(address)
+        if "@" in f"{url.host}{url.database}" and url.password:  # the rest would show as the host
+            raise OperatorFault(f"{name}.database: write @ in the password as %40")
+        conceal(url.password or "")
+        if url.drivername in {"postgres", "postgresql"}:
+            url = url.set(drivername="postgresql+psycopg")
+        is_sqlite = url.get_backend_name() == "sqlite"
+        engine = sa.create_engine(url, hide_parameters=True, pool_pre_ping=not is_sqlite)
+    except (sa.exc.ArgumentError, ValueError):
+        raise OperatorFault(
+            f"{name}.database must be postgresql://USER@HOST/NAME or sqlite:///PATH"
+        ) from None  # the cause quotes the URL
+    except ImportError as error:
+        raise OperatorFault(
+            f"{name}.database needs {error.name}: {install_hint('postgres')}"
+        ) from error
+    if is_sqlite:
+        sa.event.listen(engine, "connect", _configure_sqlite)
+        sa.event.listen(engine, "begin", lambda db: db.exec_driver_sql("BEGIN"))
+    elif engine.dialect.driver == "psycopg":
+        from exchange.services.runtime.state.postgres import set_deadlines
+
+        set_deadlines(engine, timeout_s)
+    return engine
+
+
+def _configure_sqlite(connection: Any, _record: object) -> None:
+    connection.isolation_level = None  # the driver's own BEGIN leaves out DDL and SELECT
+    for pragma in ("journal_mode=WAL", "synchronous=FULL", "foreign_keys=ON", "busy_timeout=30000"):
+        connection.execute(f"PRAGMA {pragma}")
