@@ -80,7 +80,7 @@ GROUPED = {
     "exchange.feeds.members": "executions forced_orders risk_notices source_filter",
     "exchange.feeds.readers": "cadence event_feed lag read_scheduler soupbintcp subscription",
     "exchange.feeds.refdata": "directory instrument_versions records shard_map",
-    "exchange.gateway.services.access": "access_servicer new_accounts user_servicer",
+    "exchange.gateway.services.access": "access_servicer user_servicer",
     "exchange.gateway.services.cluster": (
         "backup_servicer cluster_control cluster_servicer latency_servicer maintenance"
     ),
@@ -256,9 +256,11 @@ MOVED = {
     "exchange.gateway.server:TRANSPORT_FACTOR": "exchange.rpc.server_options",
     "exchange.gateway.services.excerpt_stream": "exchange.rpc.market_data.excerpt_stream",
     "exchange.gateway.services.live_reader": "exchange.rpc.market_data.live_reader",
+    "exchange.gateway.services.managed_records": "exchange.gateway.managed_records",
     "exchange.gateway.services.market_data_servicer": (
         "exchange.rpc.market_data.market_data_servicer"
     ),
+    "exchange.gateway.services.new_accounts": "exchange.gateway.policies.new_accounts",
     "exchange.gateway.services.reference_data_servicer": (
         "exchange.rpc.market_data.reference_data_servicer"
     ),
@@ -286,6 +288,9 @@ MOVED = {
     "exchange.schedule.judgement": "exchange.schedule.validation",
     "exchange.services.algos.venues.connector:ANSWER_S": "exchange.services.runtime.outside_venue",
     "exchange.services.audit.durable:new_file": "storage.durable",
+    "exchange.services.backup.files": "exchange.files.live_copy",
+    "exchange.services.backup.postgres": "exchange.files.postgres",
+    "exchange.services.clearing.accounts.lots": "exchange.services.clearing.books.lots",
     "exchange.services.clearing.accounts.statements:render": (
         "exchange.services.clearing.accounts.pdf"
     ),
@@ -293,9 +298,11 @@ MOVED = {
         "exchange.services.clearing.assets.option_adjustments"
     ),
     "exchange.services.clearing.notices:TIMEOUT_S": "exchange.services.runtime.mail",
+    "exchange.services.clearing.risk.mark_supply": "exchange.services.clearing.mark_supply",
     "exchange.services.clearing.settlement.iso20022:instruction": (
         "exchange.services.clearing.settlement.instructions"
     ),
+    "exchange.services.clearing.settlement.trades": "exchange.services.clearing.trades",
     "exchange.services.fix.protocol": "exchange.fix",
     "exchange.services.history.archive": "exchange.services.runtime.history.archive",
     "exchange.services.history.backfill": "exchange.services.runtime.history.backfill",

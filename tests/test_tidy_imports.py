@@ -89,6 +89,7 @@ FORBIDDEN = {
     "storage.journal": "exchange.errors",
     "replication.register": "exchange",
     "cli.exctl": "exchange.gateway.server",
+    "exchange.node.backup.create": "exchange.services.backup.stores",
     "exchange.services.web.app": "storage.journal",
     "exchange.services.audit.service": "exchange.gateway.admission",
     "exchange.services.itch.service": "exchange.services.marketdata.tape",

@@ -24,9 +24,9 @@ from chaos.rig.process import NodeProcess, Settings, to_toml
 from chaos.rig.site import loopback
 from cli.local.cluster_files import PKI_DIR, LocalNode, Tables, is_cluster, read_nodes
 from cli.local.config_edits import edited
-from cli.local.local_exchange import is_alive, running, stop
+from cli.local.local_exchange import CONFIG_FILE, is_alive, running, stop
 from cli.local.ports import LOOPBACK, free_ports
-from cli.local.service_process import CONFIG_FILE, DATA_DIR
+from cli.local.service_process import DATA_DIR
 from cli.local.shard_files import SHARDS_DIR, lay_out_shards, services_root
 from exchange.client import AsyncClient
 from exchange.client.cluster_view import ClusterView

@@ -10,12 +10,13 @@ from typing import Any
 
 from cli.local import local_auth
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
+from cli.local.local_exchange import CONFIG_FILE
 from cli.local.paper_venue import MARK_FILE
 from cli.local.ports import FREE_PORTS_FILE
-from cli.local.service_process import CONFIG_FILE
 from cli.local.shard_files import services_root
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.files.documents import load
+from exchange.files.live_copy import NamedContent, read_tree
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.restore import Restored, restore_node
@@ -29,7 +30,6 @@ from exchange.node.backup.service_files import (
     restore_files,
     secrets_key_of,
 )
-from exchange.services.backup.files import NamedContent, read_tree
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.access.listeners import PORTS_FILE

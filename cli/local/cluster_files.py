@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from cli.local.local_exchange import CONFIG_FILE
 from cli.local.ports import (
     FREE_PORTS_FILE,
     LOOPBACK,
@@ -22,7 +23,6 @@ from cli.local.ports import (
     free_node_ports,
     free_ports,
 )
-from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from storage.errors import DataDirectoryAccessError, ForeignDataError

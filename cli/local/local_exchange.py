@@ -17,6 +17,7 @@ from storage.durable import write_durably
 from storage.lock import holder, is_held
 from storage.platform import has_exited
 
+CONFIG_FILE = "services.toml"
 ENDPOINT_FILE = "endpoint.json"
 LOG_FILE = "exchange.log"
 PID_FILE = "exchange.pid"

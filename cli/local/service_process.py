@@ -12,9 +12,9 @@ import click
 
 from cli.local.demo_settings import DEMO_SERVICES
 from cli.local.local_auth import SERVICES, has_auth, token_path
+from cli.local.local_exchange import CONFIG_FILE
 
 SERVICES_FILE = "services.json"
-CONFIG_FILE = "services.toml"
 LOG_FILE = "services.log"
 DATA_DIR = "services"
 NOTICE_FILE = "services.txt"

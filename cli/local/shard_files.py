@@ -12,9 +12,8 @@ from pathlib import Path
 import msgspec
 
 from cli.local.cluster_files import PKI_DIR, LocalNode, PortTaken, is_cluster
-from cli.local.local_exchange import LOG_FILE
+from cli.local.local_exchange import CONFIG_FILE, LOG_FILE
 from cli.local.ports import FREE_PORTS_FILE, PORT_LAST, free_node_ports
-from cli.local.service_process import CONFIG_FILE
 from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
 from exchange.model.versions.stored_format import decode_stored

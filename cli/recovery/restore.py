@@ -14,16 +14,17 @@ import msgspec
 import tomli_w
 
 from cli.local import backups
-from cli.local.service_process import CONFIG_FILE, DATA_DIR
+from cli.local.local_exchange import CONFIG_FILE
+from cli.local.service_process import DATA_DIR
 from cli.local.shard_files import SHARDS_DIR, SHARDS_FILE, lay_out_shards, read_layout
 from cli.recovery.service_config import CONFIG, KEY_FILE, configured_stores
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
+from exchange.files import postgres
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import BackupError, refuse_occupied
 from exchange.node.backup.restore import Restored
 from exchange.node.backup.service_files import TOKENS_FILE, secrets_key_of
 from exchange.node.backup.venue_layout import StorePart, VenueBackup
-from exchange.services.backup import postgres
 from exchange.services.backup.named_files import settings_of
 from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, Stores
 from exchange.services.fix.config import RESTORED_FILE

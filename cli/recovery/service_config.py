@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from cli.local.service_process import CONFIG_FILE, DATA_DIR
+from cli.local.local_exchange import CONFIG_FILE
+from cli.local.service_process import DATA_DIR
 from exchange.files.documents import load
 from exchange.services.backup.stores import Stores
 from exchange.services.runtime.settings import Settings

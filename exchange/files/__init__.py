@@ -1,1 +1,1 @@
-"""Reading the files that people edit, and writing text that stays text."""
+"""Reading the files that people edit, writing text that stays text, and copying live stores."""

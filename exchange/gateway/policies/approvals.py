@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.policies.approval_sentences import sentence
-from exchange.gateway.services.managed_records import record_page, write_record
 from exchange.model.store.shards import MIRROR
 from exchange.rpc.access.identities import APPROVALS, POLICIES, Identities
 from exchange.rpc.access.permissions import STAFF_ROLES, Permission, allows, denied, require

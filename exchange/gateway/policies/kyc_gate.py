@@ -13,8 +13,8 @@ from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest, UpdateAccountResponse
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.gateway.services.access.new_accounts import is_cash_only, set_cash_only
-from exchange.gateway.services.managed_records import write_record
+from exchange.gateway.managed_records import write_record
+from exchange.gateway.policies.new_accounts import is_cash_only, set_cash_only
 from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
 from exchange.rpc.access.identities import POLICIES

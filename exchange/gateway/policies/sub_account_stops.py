@@ -12,7 +12,7 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest
 from exchange.errors import ClientFault
-from exchange.gateway.services.managed_records import write_record
+from exchange.gateway.managed_records import write_record
 from exchange.model.enums import KillScope, Standing
 from exchange.rpc.access.kyc_status import GATES, SUSPENDED, Gate, find_account
 from exchange.rpc.access.sub_accounts import INHERITED, main_account, sub_accounts

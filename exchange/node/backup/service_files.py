@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Final
 
 from exchange.config.node_config import SECRETS_KEY_FILE, NodeConfig
+from exchange.files import postgres
+from exchange.files.live_copy import NamedContent, read_tree
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.rpc.access.sealed_secrets import SecretBox
-from exchange.services.backup import postgres
-from exchange.services.backup.files import NamedContent, read_tree
 from storage.durable import write_durably
 
 SERVICES = "services"

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from exchange.services.backup import postgres
-from exchange.services.backup.files import StoreError, read_tree, unreadable_files
+from exchange.files import postgres
+from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 

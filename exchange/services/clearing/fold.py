@@ -29,9 +29,8 @@ from exchange.model.money.transfer import WithdrawalHoldChanged
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.versions.rules_version import RulesActivated
-from exchange.services.clearing import requests, timetable
+from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounts.currencies import before_listing
-from exchange.services.clearing.accounts.lots import note_fraction
 from exchange.services.clearing.accounts.moves import Moves
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import (
@@ -43,11 +42,12 @@ from exchange.services.clearing.assets import (
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
+from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
 from exchange.services.clearing.risk import default
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
-from exchange.services.clearing.settlement import netting, trades
+from exchange.services.clearing.settlement import netting
 
 RULES_NAMESPACE = "clearing.engine"
 """Records of each shard's rules version. No event says under which one a market started."""

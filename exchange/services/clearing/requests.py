@@ -16,7 +16,7 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import AssetClass
 from exchange.services.clearing import fields, timetable
-from exchange.services.clearing.accounts import currencies, lots
+from exchange.services.clearing.accounts import currencies
 from exchange.services.clearing.assets import (
     amounts_owed,
     announcements,
@@ -25,6 +25,7 @@ from exchange.services.clearing.assets import (
     expiry,
     options,
 )
+from exchange.services.clearing.books import lots
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import FED, WEEKDAYS, sessions

@@ -18,8 +18,8 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.clearing.bookkeeper import Bookkeeper
     from exchange.services.clearing.books.rebuild import set_books_aside
     from exchange.services.clearing.books.tables import MIGRATIONS
+    from exchange.services.clearing.mark_supply import supply_marks
     from exchange.services.clearing.notices import Couriers
-    from exchange.services.clearing.risk.mark_supply import supply_marks
 
     for folder in ctx.config.font_dirs:
         if not ctx.path(folder).is_dir():

@@ -1,1 +1,1 @@
-"""Servicers for users and API keys, and the defaults of new accounts."""
+"""Servicers for users and API keys."""

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.ouch.logins import login_of
 from exchange.gateway.services.access.user_servicer import UserServicer, check_name, derived_id
-from exchange.gateway.services.managed_records import record_page, write_record
 from exchange.rpc.access.identities import (
     KEY_PREFIX,
     KEYS,

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.gateway.services.access.new_accounts import make_independent
-from exchange.gateway.services.managed_records import record_page, write_record
+from exchange.gateway.managed_records import record_page, write_record
+from exchange.gateway.policies.new_accounts import make_independent
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.rpc.access.identities import (
     INVITATIONS,

@@ -7,8 +7,8 @@ import secrets
 
 from exchange.api.v1 import edition_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.gateway.managed_records import write_record
 from exchange.gateway.services.admin_desk import AdminDesk
-from exchange.gateway.services.managed_records import write_record
 from exchange.model.venue.editions import default_of, parse_edition
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS, EDITION, OVERRIDES, POLICIES
 from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules

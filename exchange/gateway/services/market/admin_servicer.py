@@ -9,7 +9,7 @@ from functools import cached_property
 from exchange.api.v1 import admin_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Instrument as ApiInstrument
 from exchange.errors import ClientFault, InvariantViolation
-from exchange.gateway.services.access.new_accounts import is_cash_only
+from exchange.gateway.policies.new_accounts import is_cash_only
 from exchange.gateway.services.market.auction_control import AuctionControl
 from exchange.gateway.services.market.instrument_updates import InstrumentUpdates
 from exchange.model.command import (

@@ -18,7 +18,7 @@ from exchange.config.installed_services import service_names
 from exchange.errors import invalid
 from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Records
-from exchange.gateway.services.managed_records import write_record
+from exchange.gateway.managed_records import write_record
 from exchange.rpc.access.auth import TokenAuthenticator
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.identities import CONSUMERS, LEASES, invalid_token, predates_fork

@@ -16,8 +16,8 @@ from exchange.config.address import parse_address
 from exchange.errors import ClientFault, OperatorFault, Overloaded, invalid
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, Change
+from exchange.gateway.policies.new_accounts import is_cash_only
 from exchange.gateway.policies.shard_guard import ShardGuard
-from exchange.gateway.services.access.new_accounts import is_cash_only
 from exchange.model.command import Command, CreateAccount, CreateMember, UpdateAccount, UpdateMember
 from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
 from exchange.model.store import shards as model

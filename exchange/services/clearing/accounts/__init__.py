@@ -1,1 +1,1 @@
-"""Charges, tax lots, performance and statements."""
+"""Charges, performance and statements."""

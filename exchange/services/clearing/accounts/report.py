@@ -11,12 +11,12 @@ from itertools import starmap
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.services.clearing.accounts import valuation
 from exchange.services.clearing.accounts.currencies import Rates
-from exchange.services.clearing.accounts.lots import Lot, Lots, replay, sources
 from exchange.services.clearing.amounts import ONE, text, unit_of, unit_size
 from exchange.services.clearing.assets.perpetuals import PAYMENTS
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.history import History, Selection
 from exchange.services.clearing.books.ledger import FLOWS, Books
+from exchange.services.clearing.books.lots import Lot, Lots, replay, sources
 from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
 from exchange.services.clearing.calendars import add_days
 

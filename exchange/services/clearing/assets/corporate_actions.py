@@ -12,11 +12,11 @@ from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
-from exchange.services.clearing.accounts.lots import note_conversion, note_fraction
 from exchange.services.clearing.amounts import ONE, unit_of
 from exchange.services.clearing.assets import amounts_owed, distributions, expiry, options
 from exchange.services.clearing.assets.option_adjustments import Exchange, adjust, lower_strike
 from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.lots import note_conversion, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.settlement.netting import transform

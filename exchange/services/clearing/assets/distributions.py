@@ -8,10 +8,10 @@ from fractions import Fraction
 
 from exchange.model.enums import InstrumentStatus
 from exchange.services.clearing import fields
-from exchange.services.clearing.accounts.lots import note_distribution, note_fraction
 from exchange.services.clearing.amounts import text, unit_of
 from exchange.services.clearing.assets.options import displayed
 from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.lots import note_distribution, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
 
 KINDS = ("spin_off", "rights")

@@ -11,8 +11,8 @@ from contextlib import contextmanager, suppress
 from typing import Final
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from exchange.files.live_copy import StoreError
 from exchange.redaction import conceal, redact
-from exchange.services.backup.files import StoreError
 
 _TABLES: Final = (
     "SELECT count(*) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"

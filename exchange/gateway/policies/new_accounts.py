@@ -6,7 +6,7 @@ import secrets
 
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.directory import Directory
-from exchange.gateway.services.managed_records import write_record
+from exchange.gateway.managed_records import write_record
 from exchange.model.command import UpdateAccount
 from exchange.model.market.instrument import Account
 from exchange.model.orders.identity import MAKE_INDEPENDENT
