@@ -336,9 +336,14 @@ MOVED = {
     "exchange.services.web.binance.account:MyTrades my_trades": (
         "exchange.services.web.binance.history"
     ),
+    "exchange.services.web.binance.account:PPM_DECIMALS account_of fee_schedules own_account": (
+        "exchange.services.web.trading.account"
+    ),
     "exchange.services.web.binance.endpoints:Millis": (
         "exchange.services.web.binance.endpoints:Moment"
     ),
+    "exchange.services.web.binance.exit_limits": "exchange.services.web.trading.checks",
+    "exchange.services.web.binance.list_placement": "exchange.services.web.trading.lists",
     "exchange.services.web.binance.market_data:Depth depth": "exchange.services.web.binance.depth",
     "exchange.services.web.binance.market_data:Klines klines": (
         "exchange.services.web.binance.klines"
@@ -355,6 +360,24 @@ MOVED = {
     "exchange.services.web.binance.market_data:exchange_info ping server_time system_status": (
         "exchange.services.web.binance.exchange_info"
     ),
+    "exchange.services.web.binance.order_lists:LEGS_WITHIN_S PAGE Records SEARCHED_MAX legs_of": (
+        "exchange.services.web.trading.orders"
+    ),
+    "exchange.services.web.binance.order_shapes:NO_LIST Row list_id order_id": (
+        "exchange.services.web.trading.tags"
+    ),
+    "exchange.services.web.binance.orders:OPEN_ORDERS_MAX find last_use require_tags": (
+        "exchange.services.web.trading.orders"
+    ),
+    "exchange.services.web.binance.orders:open_orders": (
+        "exchange.services.web.trading.orders:list_open"
+    ),
+    "exchange.services.web.binance.placement:IF_TOUCHED check_filters check_trigger": (
+        "exchange.services.web.trading.checks"
+    ),
+    "exchange.services.web.binance.placement:require_untriggered": (
+        "exchange.services.web.trading.checks"
+    ),
     "exchange.services.web.binance.shapes:LIFETIMES ORDER_TYPES STP_MODES TYPE_NAMES": (
         "exchange.services.web.binance.order_shapes"
     ),
@@ -363,10 +386,14 @@ MOVED = {
     ),
     "exchange.services.web.binance.sockets": "exchange.services.web.binance.stream_socket",
     "exchange.services.web.binance.streams:DEPTH": "exchange.services.web.binance.depth",
+    "exchange.services.web.binance.tags": "exchange.services.web.trading.tags",
     "exchange.services.web.binance.trading:all_orders": "exchange.services.web.binance.history",
     "exchange.services.web.binance.user_data:EXECUTIONS FILL ORDER": (
         "exchange.services.web.binance.order_events"
     ),
+    "exchange.services.web.gateway:COUNTDOWNS_PER_S": "exchange.services.web.binance.gateway",
+    "exchange.services.web.http.guard": "exchange.services.web.guard",
+    "exchange.services.web.http.proxies": "exchange.services.web.proxies",
     "exchange.services.web.market.order_entry:BATCH_MAX IDLE_S": (
         "exchange.services.web.market.key_session"
     ),
@@ -375,6 +402,10 @@ MOVED = {
         "exchange.services.web.routes.order_history"
     ),
     "exchange.services.web.routes.identity:install": "exchange.services.web.routes.callbacks",
+    "exchange.services.web.streaming.protocol": "exchange.services.web.websocket",
+    "exchange.services.web.trading.lists:place_former_oco place_oco place_oto place_otoco": (
+        "exchange.services.web.binance.order_lists"
+    ),
     "exchange.superseded": "exchange.node.data.superseded",
     "replication.errands": "replication.background_io",
 }

@@ -27,7 +27,7 @@ from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.web.app import application
 from exchange.services.web.binance.endpoints import ENDPOINTS
 from exchange.services.web.http.routing import BODY_METHODS, PREFIX, ROUTES
-from exchange.services.web.streaming.protocol import CHANNELS
+from exchange.services.web.websocket import CHANNELS
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually
 from tests.web_rig import web_venue

@@ -91,6 +91,7 @@ FORBIDDEN = {
     "cli.exctl": "exchange.gateway.server",
     "exchange.node.backup.create": "exchange.services.backup.stores",
     "exchange.services.web.app": "storage.journal",
+    "exchange.services.web.routes.order_lists": "exchange.services.web.binance.pairs",
     "exchange.services.audit.service": "exchange.gateway.admission",
     "exchange.services.itch.service": "exchange.services.marketdata.tape",
     "exchange.services.runtime.link.lease": "exchange.services.history.writer",

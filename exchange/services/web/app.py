@@ -9,14 +9,15 @@ from types import ModuleType
 from aiohttp import web
 
 from exchange.services.runtime import Context
-from exchange.services.web import channels, routes
+from exchange.services.web import channels, guard, routes, websocket
 from exchange.services.web.binance import server as binance
+from exchange.services.web.binance.gateway import DIALECT, DialectGateway
 from exchange.services.web.config import Config
 from exchange.services.web.decoding import BODY_BYTES_MAX
-from exchange.services.web.gateway import GATEWAY, Gateway
-from exchange.services.web.http import console_files, guard, openapi, routing
+from exchange.services.web.gateway import GATEWAY
+from exchange.services.web.http import console_files, openapi, routing
 from exchange.services.web.http.listener import listening
-from exchange.services.web.streaming import protocol
+from exchange.services.web.trading import lists
 
 USUAL_PORT = 8080
 
@@ -30,12 +31,12 @@ def declare() -> list[ModuleType]:
     ]
 
 
-def application(gateway: Gateway) -> web.Application:
+def application(gateway: DialectGateway) -> web.Application:
     """All routes, channels and console files."""
     declared = declare()
     app = web.Application(client_max_size=BODY_BYTES_MAX, middlewares=[guard.guard])
-    app[GATEWAY] = gateway
-    for part in (routing, openapi, protocol, binance, console_files, *declared):
+    app[GATEWAY] = app[DIALECT] = gateway
+    for part in (routing, openapi, websocket, binance, console_files, *declared):
         if hasattr(part, "install"):
             part.install(app)
     return app
@@ -45,8 +46,9 @@ async def serve(ctx: Context[Config]) -> None:
     """Listen, publish the address and serve until canceled."""
     sock, tls = ctx.listen(ctx.config.listen, usual_port=USUAL_PORT), ctx.tls()
     url = f"{'https' if tls else 'http'}://{ctx.address_of(sock)}"
-    gateway = Gateway(ctx, url)
+    gateway = DialectGateway(ctx, url)
     async with listening(application(gateway), sock, tls, ctx.config, gateway.counts):
+        ctx.spawn(lists.finish_abandoned(gateway))
         ctx.publish("http", url)
         token = gateway.local_token
         ctx.announce(f"console: {url}/#token={token}" if token else f"console: {url}/")

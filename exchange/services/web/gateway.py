@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import fcntl
 import secrets
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import get_args
 from urllib.parse import urlsplit
 
 from aiohttp import web
@@ -16,26 +15,15 @@ from exchange.errors import ClientFault, invalid
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
 from exchange.services.runtime.ipc.shared_memory import Counts
 from exchange.services.runtime.peers.order_history import OrderHistory
-from exchange.services.web.binance.listen_keys import ListenKeys
-from exchange.services.web.binance.movements import (
-    FuturesChange,
-    Liquidations,
-    Movements,
-    SpotChange,
-)
-from exchange.services.web.binance.pairs import Spellings
 from exchange.services.web.config import Config
-from exchange.services.web.http.proxies import Proxies
 from exchange.services.web.market.monitor import Monitor
 from exchange.services.web.market.order_entry import OrderEntry
 from exchange.services.web.market.rules import Rules
 from exchange.services.web.market.units import Markets
 from exchange.services.web.problems import Problem
+from exchange.services.web.proxies import Proxies
 from exchange.services.web.rate_limit import RateLimit
 from exchange.services.web.streaming.hub import Hub
-
-COUNTDOWNS_PER_S = 10
-"""Of one account, since each is written to the log."""
 
 
 class Gateway:
@@ -52,16 +40,11 @@ class Gateway:
         self.hosts |= {urlsplit(f"//{host}").hostname for host in ctx.config.hosts}
         self.origins = {origin.lower().rstrip("/") for origin in ctx.config.origins}
         self.proxies = Proxies(ctx.config.trusted_proxies)
-        self.markets, self.spellings, self.rules = Markets(ctx), Spellings(ctx), Rules()
+        self.markets, self.rules = Markets(ctx), Rules()
         self.monitors = {shard: Monitor(ctx, shard) for shard in ctx.shards}
         self.orders = OrderEntry(ctx, self._observe)
         self.counts = ctx.copies.counts if ctx.copies else Counts()
         self.hub = Hub(ctx, list(self.monitors.values()), self.counts)
-        self.listen_keys = ListenKeys(ctx, self.hub)
-        self.movements = Movements[SpotChange](ctx, *get_args(SpotChange))
-        self.futures_movements = Movements[FuturesChange](ctx, *get_args(FuturesChange))
-        self.liquidations = Liquidations(ctx)
-        self.countdowns = RateLimit(COUNTDOWNS_PER_S)
         self.reads = RateLimit(ctx.config.read_rate, ctx.copies.buckets if ctx.copies else None)
         self.local_token = _stored_token(ctx.data_dir / "console-token") if ctx.auth.is_open else ""
 
@@ -97,11 +80,16 @@ GATEWAY = web.AppKey("gateway", Gateway)
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """Who is calling; every route and channel receives one."""
+    """Who is calling; every route and channel receives one.
+
+    Attributes:
+        chosen_account: the account to trade if the key has several; "" = its member's first.
+    """
 
     gateway: Gateway
     principal: Principal
     address: str
+    chosen_account: str = field(default="", kw_only=True)
 
     @property
     def ctx(self) -> Context[Config]:
@@ -155,7 +143,7 @@ class Call:
 
     def account(self, named: str = "") -> str:
         """The account that is meant. A caller bound to one account gets no other."""
-        own = self.principal.account
+        own, named = self.principal.account, named or self.chosen_account
         if own and named not in {"", own}:
             raise Problem(403, "NOT_YOURS", f"this key is limited to account {own!r}")
         return named or own

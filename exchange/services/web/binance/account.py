@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from exchange.client.messages import FeeSchedule
-from exchange.model.market.instrument import Account
 from exchange.model.money.payments import ASSETS
 from exchange.model.notation.decimals import decimal_text
-from exchange.rpc.translate.named import named_account, named_member
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol, Symbols
 from exchange.services.web.decoding import Params
-from exchange.services.web.gateway import Call
+from exchange.services.web.trading.account import (
+    PPM_DECIMALS,
+    account_of,
+    fee_schedules,
+    own_account,
+)
 
-PPM_DECIMALS = 6
 PPM_PER_BP = 100
 ROLES = ("maker", "taker", "buyer", "seller")
 
@@ -24,27 +26,6 @@ class Balances(Params, frozen=True, forbid_unknown_fields=False):
     """Which balances."""
 
     omit_zero_balances: bool = False
-
-
-def account_of(call: Caller) -> str:
-    """The account that the caller trades."""
-    return own_account(call).name
-
-
-def own_account(call: Caller) -> Account:
-    """The same, from the directory."""
-    directory = call.ctx.directory
-    member_id = named_member(directory, call.member()).member_id
-    return named_account(directory, member_id, call.account())
-
-
-async def fee_schedules(call: Call) -> dict[str, FeeSchedule]:
-    """The caller's fees by symbol; "" holds the default."""
-    settings, member = await call.ctx.reader.risk_settings(), call.member()
-    tier = next((row.fee_tier for row in settings.member_limits if row.member == member), 0)
-    return {"": FeeSchedule()} | {
-        row.symbol: row for row in settings.fee_schedules if row.tier == tier
-    }
 
 
 def _rates(call: Caller, fees: FeeSchedule, roles: tuple[str, ...] = ROLES) -> Json:

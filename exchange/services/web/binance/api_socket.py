@@ -13,7 +13,6 @@ from exchange.errors import ClientFault
 from exchange.model.notation.decimals import EXPONENT_MAX
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance import user_data
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import (
     ENDPOINTS,
     Caller,
@@ -26,7 +25,8 @@ from exchange.services.web.binance.errors import Refusal, binance_error, is_futu
 from exchange.services.web.decoding import Params, convert, json_object
 from exchange.services.web.problems import problem_of
 from exchange.services.web.streaming.peer import Peer
-from exchange.services.web.streaming.protocol import meter
+from exchange.services.web.trading.account import account_of
+from exchange.services.web.websocket import meter
 
 SESSION_METHODS = (
     "session.logon",

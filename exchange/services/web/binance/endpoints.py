@@ -16,9 +16,10 @@ from exchange.model.units import NEVER_MS, NS_PER_MS, TIMESTAMP_MAX_NS
 from exchange.model.venue.editions import default_of
 from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance.errors import futures_problem, is_futures_path
+from exchange.services.web.binance.gateway import DIALECT, DialectGateway
 from exchange.services.web.binance.pairs import Pairs, Style
 from exchange.services.web.decoding import Params, convert
-from exchange.services.web.gateway import GATEWAY, Call
+from exchange.services.web.gateway import Call
 from exchange.services.web.problems import Problem
 from exchange.services.web.rate_limit import BURST_S
 
@@ -47,22 +48,17 @@ def end_ns(moment: int) -> int:
 class Caller(Call):
     """A call in the dialect."""
 
+    gateway: DialectGateway
     pairs: Pairs
-    chosen_account: str = ""
-    """Set for the order lists of the native API. The dialect itself cannot name an account."""
 
     def follows_binance(self, key: str) -> bool:
         """Whether a behaviour of the edition table is on. Strict mode has them all."""
         return self.style.is_strict or bool(default_of(self.ctx.home.directory.edition, key))
 
-    def account(self, named: str = "") -> str:
-        """The account that is meant."""
-        return Call.account(self, named or self.chosen_account)
-
     @classmethod
     def anonymous(cls, request: web.Request, time_unit: str) -> Caller:
         """The caller before a key is checked."""
-        gateway = request.app[GATEWAY]
+        gateway = request.app[DIALECT]
         pairs = gateway.spellings.current(time_unit, is_futures=is_futures_path(request.path))
         return cls(gateway, Principal(), gateway.proxies.client_of(request), pairs)
 

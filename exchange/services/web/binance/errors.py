@@ -54,6 +54,7 @@ BY_REASON = {
     "STALE_TIMESTAMP": (-1021, "Timestamp for this request is outside of the recvWindow."),
     "BEYOND_RETENTION": (-2026, ""),
     "NOT_AUTHENTICATED": (-2014, ""),
+    "TOO_MANY_ORDERS": (-1127, ""),
     "UNKNOWN_LISTEN_KEY": (-1125, ""),
     "OUTCOME_UNKNOWN": (-1007, ""),
     "ORDER_RATE_EXCEEDED": (-1015, ""),

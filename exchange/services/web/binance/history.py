@@ -17,13 +17,13 @@ from exchange.services.runtime import Permission
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.order_shapes import fill_fields
 from exchange.services.web.binance.orders import record_fields
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import Period, Window
 from exchange.services.web.decoding import Id
+from exchange.services.web.trading.account import account_of
 
 PAGE_MAX = 1000
 TRADE_NAMES = {

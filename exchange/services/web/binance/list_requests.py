@@ -11,10 +11,11 @@ from exchange.model.enums import OrderFlag, Side
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.errors import UNSUPPORTED_COMBINATION, Refusal
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import Placement, check_filters
+from exchange.services.web.binance.placement import Placement
 from exchange.services.web.binance.selection import OneSymbol
 from exchange.services.web.decoding import ClientId, Name, convert
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading.checks import check_filters
 
 RENAMED = {"clientOrderId": "newClientOrderId"}
 MISPLACED = {

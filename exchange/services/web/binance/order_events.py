@@ -12,23 +12,15 @@ from exchange.client import NotFoundError
 from exchange.client.messages import ExecutionReport, Order
 from exchange.model.enums import ExecType
 from exchange.services.runtime.shard import while_up
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json
 from exchange.services.web.binance.order_lists import list_fields
-from exchange.services.web.binance.order_shapes import (
-    CONDITIONAL_NAMES,
-    NO_LIST,
-    Row,
-    fill_fields,
-    list_id,
-    order_fields,
-    order_id,
-)
-from exchange.services.web.binance.orders import OPEN_ORDERS_MAX
+from exchange.services.web.binance.order_shapes import CONDITIONAL_NAMES, fill_fields, order_fields
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.shapes import abbreviated, event
-from exchange.services.web.binance.tags import read_tags
 from exchange.services.web.streaming.topic import Topic
+from exchange.services.web.trading.account import account_of
+from exchange.services.web.trading.orders import OPEN_ORDERS_MAX
+from exchange.services.web.trading.tags import NO_LIST, Row, list_id, order_id, read_tags
 
 ORDER = (
     "c=clientOrderId S=side o=type f=timeInForce q=origQty p=price P=stopPrice F=icebergQty "

@@ -1,4 +1,4 @@
-"""Find and cancel order lists.
+"""Place, find and cancel order lists.
 
 A list is its orders: their tags say where each belongs, and the engine links them.
 """
@@ -6,7 +6,7 @@ A list is its orders: their tags say where each belongs, and the engine links th
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from typing import Annotated
 
@@ -16,28 +16,36 @@ from exchange.api.v1.order_history_service_pb2 import ListOrderHistoryRequest, O
 from exchange.errors import invalid
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.errors import (
     BAD_COMBINATION,
     CANCEL_REJECTED,
+    ORDER_REJECTED,
+    PARTLY_FAILED,
     Refusal,
 )
 from exchange.services.web.binance.history import bound
-from exchange.services.web.binance.order_shapes import NO_LIST, Row, list_id, order_id
+from exchange.services.web.binance.list_requests import Leg, ListRequest
+from exchange.services.web.binance.order_shapes import canceled_fields
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol, Window
-from exchange.services.web.binance.tags import read_tags
-from exchange.services.web.decoding import ClientId, Id, Params
+from exchange.services.web.decoding import ClientId, Id, Params, convert
 from exchange.services.web.market.account_views import client_order_id
 from exchange.services.web.problems import Problem
-
-SEARCHED_MAX = 20_000
-PAGE = 1000
-LEGS_WITHIN_S = 300
-"""The later orders of a list are entered this soon after its first, even by a retry."""
-
-Records = list[OrderRecord]
+from exchange.services.web.trading.lists import (
+    OPEN,
+    Canceled,
+    Found,
+    Linked,
+    Outcome,
+    PartlyFailed,
+    Sent,
+    cancel_each,
+    place_list,
+    row_of,
+)
+from exchange.services.web.trading.orders import Records, find, legs_of, list_open, search
+from exchange.services.web.trading.tags import NO_LIST, Row, list_id, order_id, read_tags
 
 
 class ListQuery(Params, frozen=True):
@@ -84,41 +92,10 @@ async def _fields(call: Caller, records: Records) -> Json:
     return list_fields(pair, [record.order for record in records])
 
 
-async def _search(
-    call: Caller, request: ListOrderHistoryRequest
-) -> AsyncGenerator[OrderRecord, None]:
-    """The account's orders. The store has no index of lists, so a search is bounded."""
-    request.member, request.accepted_only = call.member(), True
-    request.account, seen = request.account or account_of(call), 0
-    async for page in call.history.pages(request):
-        for record in page.records:
-            yield record
-        request.page_size, seen = PAGE, seen + len(page.records)
-        if seen >= SEARCHED_MAX and page.next_page_token:
-            detail = f"this would search over {SEARCHED_MAX} orders; give a list id or a period"
-            raise Refusal(-1127, "TOO_MANY_ORDERS", detail)
-
-
-async def legs_of(call: Caller, one: OrderRecord) -> Records:
-    """All orders of the list that an order belongs to, in the order of entry."""
-    row, wanted, found = one.order, list_id(one.order), []
-    request = ListOrderHistoryRequest(account=row.account, symbol=row.symbol, page_size=8)
-    request.from_order_id, request.oldest_first = wanted, True
-    async with aclosing(_search(call, request)) as records:
-        async for record in records:
-            if list_id(record.order) == wanted:
-                found.append(record)
-            first = (found[0] if found else one).order.entry_time.seconds
-            is_past = record.order.entry_time.seconds > first + LEGS_WITHIN_S
-            if is_past or len(found) == read_tags(row.tags).legs:
-                break
-    return found or [one]
-
-
 async def _open_lists(call: Caller, symbol: str = "") -> list[Records]:
     """The open orders of each open list. They come from the nodes, so no cancel needs the store."""
     lists: defaultdict[int, Records] = defaultdict(list)
-    for row in await orders.open_orders(call, symbol):
+    for row in await list_open(call, symbol):
         if list_id(row) != NO_LIST:
             lists[list_id(row)].append(OrderRecord(order=row))
     return [sorted(own, key=lambda one: read_tags(one.order.tags).leg) for own in lists.values()]
@@ -132,7 +109,7 @@ async def _whole(call: Caller, some: Records) -> Records:
 async def _find(call: Caller, symbol: str, number: int | None, name: str) -> OrderRecord:
     """One order of a list."""
     if number:
-        record = await orders.find(call, symbol, number, "")
+        record = await find(call, symbol, number, "")
         if list_id(record.order) != number:
             raise Problem(404, "UNKNOWN_ORDER", f"there is no order list {number}")
         if name not in {"", read_tags(record.order.tags).name}:
@@ -144,33 +121,63 @@ async def _find(call: Caller, symbol: str, number: int | None, name: str) -> Ord
         if read_tags(record.order.tags).name == name:
             return record
     request = ListOrderHistoryRequest(symbol=symbol)
-    async with aclosing(_search(call, request)) as records:
+    async with aclosing(search(call, request)) as records:
         async for record in records:
             if read_tags(record.order.tags).name == name:
                 return record
     raise Problem(404, "UNKNOWN_ORDER", f"there is no order list {name!r}")
 
 
-async def cancel_each(call: Caller, pair: Pair, records: Records, request_id: str) -> list[Json]:
-    """Each order's final state. The entry goes first, so that no fill comes without its exit."""
-    reports = []
-    for record in records:
-        try:
-            reports.append(await orders.cancel(call, pair, record, request_id))
-            request_id = ""
-        except Problem as problem:
-            if problem.code != "TOO_LATE":
-                raise
-            ended = await orders.find(call, pair.symbol, record.order.order_id, "")
-            fields = orders.as_response(pair, ended)
-            reports.append(fields | {"origClientOrderId": fields["clientOrderId"]})
-    return reports
+def _response(pair: Pair, one: Outcome) -> Json:
+    if isinstance(one, Sent):
+        return orders.sent_fields(pair, *one)
+    if isinstance(one, Canceled) and one.report:
+        return canceled_fields(pair, one.report, one.request_id, one.record.order)
+    fields = orders.as_response(pair, one.record)
+    return (
+        fields
+        if isinstance(one, Found)
+        else fields | {"origClientOrderId": fields["clientOrderId"]}
+    )
+
+
+async def _place(
+    call: Caller, fields: Json, kind: str, read: Callable[[ListRequest], list[Leg]]
+) -> Json:
+    symbol = convert({name: fields[name] for name in fields.keys() & {"symbol"}}, OneSymbol).symbol
+    pair = await call.pairs.get(symbol)
+    request = ListRequest(fields, pair, call.account())
+    legs = [
+        Linked(leg.command, leg.parent, leg.other, leg.params.new_client_order_id, leg.params.tags)
+        for leg in read(request)
+    ]
+    try:
+        placed = await place_list(call, pair, legs, kind, name=request.name, reuses_ids=True)
+    except PartlyFailed as error:
+        data = {"orderReports": [_response(pair, one) for one in error.outcomes]}
+        raise Refusal(PARTLY_FAILED, error.code, error.detail, status=409, data=data) from None
+    reports = [_response(pair, one) for one in placed]
+    is_open = any(row_of(one).ord_status in OPEN for one in placed)
+    return {
+        "orderListId": reports[0]["orderListId"],
+        "contingencyType": kind,
+        "listStatusType": "EXEC_STARTED" if is_open else "ALL_DONE",
+        "listOrderStatus": "EXECUTING" if is_open else "ALL_DONE",
+        "listClientOrderId": read_tags(legs[0].command.tags).name,
+        "transactionTime": reports[-1]["transactTime"],
+        "symbol": pair.name,
+        "orders": [
+            {name: one[name] for name in ("symbol", "orderId", "clientOrderId")} for one in reports
+        ],
+        "orderReports": reports,
+    }
 
 
 async def _cancel_list(call: Caller, pair: Pair, number: int, request_id: str) -> Json:
     for records in await _open_lists(call, pair.symbol):
         if list_id(records[0].order) == number:
-            reports = await cancel_each(call, pair, records, request_id)
+            canceled = await cancel_each(call, pair, records, request_id)
+            reports = [_response(pair, one) for one in canceled]
             return list_fields(pair, [record.order for record in records]) | {
                 **dict.fromkeys(("listStatusType", "listOrderStatus"), "ALL_DONE"),
                 "transactionTime": max(one["transactTime"] for one in reports),
@@ -186,6 +193,30 @@ async def cancel_with(call: Caller, pair: Pair, record: OrderRecord, request_id:
         if report["orderId"] == order_id(record.order) and report["status"] != "FILLED":
             return {**answer, **report}
     raise Problem(409, "TOO_LATE", f"order {order_id(record.order)} has ended")
+
+
+@endpoint("POST orderList/oco", "orderList.place.oco", Permission.TRADE, ORDER_REJECTED)
+async def place_oco(call: Caller, params: Json) -> Json:
+    """Two orders, of which the first to trade cancels the other."""
+    return await _place(call, params, "OCO", ListRequest.oco)
+
+
+@endpoint("POST order/oco", "orderList.place", Permission.TRADE, ORDER_REJECTED)
+async def place_former_oco(call: Caller, params: Json) -> Json:
+    """The same with Binance's older parameters."""
+    return await _place(call, params, "OCO", ListRequest.former_oco)
+
+
+@endpoint("POST orderList/oto", "orderList.place.oto", Permission.TRADE, ORDER_REJECTED)
+async def place_oto(call: Caller, params: Json) -> Json:
+    """An entry with one exit."""
+    return await _place(call, params, "OTO", ListRequest.oto)
+
+
+@endpoint("POST orderList/otoco", "orderList.place.otoco", Permission.TRADE, ORDER_REJECTED)
+async def place_otoco(call: Caller, params: Json) -> Json:
+    """An entry with two exits."""
+    return await _place(call, params, "OTO", ListRequest.otoco)
 
 
 @endpoint("DELETE orderList", "orderList.cancel", Permission.TRADE, CANCEL_REJECTED)
@@ -218,7 +249,7 @@ async def all_lists(call: Caller, params: Lists) -> list[Json]:
     if not bound(request, params, has_id=params.from_id is not None):
         return []
     lists: defaultdict[int, Records] = defaultdict(list)
-    async with aclosing(_search(call, request)) as records:
+    async with aclosing(search(call, request)) as records:
         async for record in records:
             if (number := list_id(record.order)) != NO_LIST:
                 if number not in lists and len(lists) == params.limit:

@@ -15,8 +15,8 @@ from exchange.model.enums import (
 )
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.tags import read_tags
 from exchange.services.web.market.account_views import client_order_id
+from exchange.services.web.trading.tags import Row, list_id, order_id, read_tags
 
 ORDER_TYPES = {
     "LIMIT": "LIMIT",
@@ -48,20 +48,6 @@ STP_NAMES: dict[int, str] = {StpMode[own]: name for name, own in STP_MODES.items
 BY_OWNER = frozenset(
     {0, CancelReason.REQUESTED, CancelReason.MASS_CANCEL, CancelReason.REPLACED_TO_CUM_QTY}
 )
-NO_LIST = -1
-
-Row = Order | ExecutionReport
-
-
-def order_id(row: Row) -> int:
-    """An order keeps it when its symbol moves to another shard."""
-    return row.first_order_id or row.order_id
-
-
-def list_id(row: Row) -> int:
-    """The id of an order's list, or NO_LIST."""
-    tags = read_tags(row.tags)
-    return (tags.first or order_id(row)) if tags.legs else NO_LIST
 
 
 def status_name(pair: Pair, row: Row, cancel_reason: int) -> str:

@@ -13,7 +13,6 @@ from exchange.services.web.binance import (  # noqa: F401 - importing declares t
     exchange_info,
     history,
     klines,
-    list_placement,
     order_lists,
     stream_socket,
     tickers,
@@ -31,8 +30,8 @@ from exchange.services.web.binance.futures import (  # noqa: F401 - as above
     order_entry,
     records,
 )
+from exchange.services.web.binance.gateway import DIALECT
 from exchange.services.web.decoding import form_fields, read_body
-from exchange.services.web.gateway import GATEWAY
 from exchange.services.web.http.responses import json_response
 from exchange.services.web.problems import problem_of
 from exchange.services.web.rate_limit import BURST_S
@@ -43,7 +42,7 @@ WEIGHT_HEADERS = (f"X-MBX-USED-WEIGHT-{BURST_S}S", "X-MBX-USED-WEIGHT-1M", "X-MB
 
 
 def install(app: web.Application) -> None:
-    """Add the REST and WebSocket routes, and watch order lists and countdowns."""
+    """Add the REST and WebSocket routes, and watch the countdowns."""
     app.on_startup.append(_watch)
     for endpoint in ENDPOINTS:
         app.router.add_route(endpoint.method, endpoint.path, partial(_handle, endpoint))
@@ -55,8 +54,7 @@ def install(app: web.Application) -> None:
 
 
 async def _watch(app: web.Application) -> None:
-    gateway = app[GATEWAY]
-    gateway.ctx.spawn(list_placement.finish_abandoned(gateway))
+    gateway = app[DIALECT]
     for shard in gateway.ctx.shards:
         gateway.ctx.spawn(countdown.watch(gateway, shard))
 

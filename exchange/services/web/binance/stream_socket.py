@@ -20,8 +20,8 @@ from exchange.services.web.binance.streams import market_source
 from exchange.services.web.decoding import Name, Params, convert, json_object
 from exchange.services.web.problems import Problem, problem_of
 from exchange.services.web.streaming.peer import Peer
-from exchange.services.web.streaming.protocol import meter
 from exchange.services.web.streaming.topic import BARE, Source
+from exchange.services.web.websocket import meter
 
 
 class StreamRequest(Params, frozen=True):

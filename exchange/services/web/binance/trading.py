@@ -14,7 +14,7 @@ from exchange.errors import invalid
 from exchange.model.enums import OrdStatus
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import order_lists, orders
-from exchange.services.web.binance.account import account_of, commission_fields
+from exchange.services.web.binance.account import commission_fields
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.errors import (
     AMEND_REJECTED,
@@ -25,23 +25,20 @@ from exchange.services.web.binance.errors import (
     Refusal,
     binance_error,
 )
-from exchange.services.web.binance.order_shapes import (
-    NO_LIST,
-    STP_NAMES,
-    canceled_fields,
-    list_id,
-    order_fields,
-    order_id,
-)
+from exchange.services.web.binance.order_shapes import STP_NAMES, canceled_fields, order_fields
 from exchange.services.web.binance.orders import OrderRef, Restriction
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import Placement, check_filters, check_trigger
+from exchange.services.web.binance.placement import Placement
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Id
 from exchange.services.web.market.history_views import too_late
 from exchange.services.web.market.order_entry import check_accepted
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.problems import Problem, problem_of
+from exchange.services.web.trading.account import account_of
+from exchange.services.web.trading.checks import check_filters, check_trigger
+from exchange.services.web.trading.orders import OPEN_ORDERS_MAX, find, last_use, list_open
+from exchange.services.web.trading.tags import NO_LIST, list_id, order_id
 
 
 class Trial(Placement, frozen=True):
@@ -77,7 +74,7 @@ async def _check_stop(call: Caller, pair: Pair, command: pb.NewOrder, name: str)
     try:
         await check_trigger(call, pair, command)
     except Problem:
-        earlier = await orders.last_use(call, pair.symbol, name) if name else None
+        earlier = await last_use(call, pair.symbol, name) if name else None
         if earlier and orders.is_retry_of(command, earlier.order):
             return orders.as_response(pair, earlier)
         raise
@@ -109,7 +106,7 @@ async def try_out(call: Caller, params: Trial) -> Json:
 async def query(call: Caller, params: OrderRef) -> Json:
     """One order."""
     pair = await call.pairs.get(params.symbol)
-    record = await orders.find(call, pair.symbol, params.order_id, params.orig_client_order_id)
+    record = await find(call, pair.symbol, params.order_id, params.orig_client_order_id)
     return orders.record_fields(pair, record)
 
 
@@ -117,7 +114,7 @@ async def query(call: Caller, params: OrderRef) -> Json:
 async def cancel(call: Caller, params: OrderRef) -> Json:
     """Cancel an order, and the rest of its list."""
     pair = await call.pairs.get(params.symbol)
-    record = await orders.find(call, pair.symbol, params.order_id, params.orig_client_order_id)
+    record = await find(call, pair.symbol, params.order_id, params.orig_client_order_id)
     status = OrdStatus(record.order.ord_status)
     if status.is_live and params.cancel_restrictions not in {None, f"ONLY_{status.name}"}:
         raise Problem(422, "CANCEL_RESTRICTED", f"the order's status is {status.name}")
@@ -180,7 +177,7 @@ async def amend(call: Caller, params: Reduction) -> Json:
     """Lower an order's quantity. It keeps its place in the queue."""
     pair = await call.pairs.get(params.symbol)
     qty = pair.quantity_units(params.new_qty, "newQty")
-    record = await orders.find(call, pair.symbol, params.order_id, params.orig_client_order_id)
+    record = await find(call, pair.symbol, params.order_id, params.orig_client_order_id)
     order = record.order
     if not order.leaves_qty:
         raise await too_late(call.markets, record)
@@ -221,7 +218,7 @@ async def cancel_all(call: Caller, params: OneSymbol) -> list[Json]:
             account=account,
             symbol=pair.symbol,
             live_only=True,
-            limit=orders.OPEN_ORDERS_MAX,
+            limit=OPEN_ORDERS_MAX,
         )
         known = {order_id(row): row for row in rows}
     outcome = await call.client.mass_cancel(symbol=pair.symbol, account=account)
@@ -242,5 +239,5 @@ async def cancel_all(call: Caller, params: OneSymbol) -> list[Json]:
 @endpoint("GET openOrders", "openOrders.status", Permission.ACCOUNT_READ)
 async def open_orders(call: Caller, params: AnySymbol) -> list[Json]:
     """Orders that can still trade."""
-    rows = await orders.open_orders(call, await call.pairs.filter(params.symbol))
+    rows = await list_open(call, await call.pairs.filter(params.symbol))
     return [order_fields(pair, x) for x in rows if (pair := await call.pairs.served(x.symbol))]

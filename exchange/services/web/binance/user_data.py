@@ -10,7 +10,6 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.runtime.shard import while_up
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.account import account_of, own_account
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.futures import user_events
 from exchange.services.web.binance.movements import Movement, SpotChange
@@ -22,6 +21,7 @@ from exchange.services.web.market import venue_reports
 from exchange.services.web.market.account_views import new_reports
 from exchange.services.web.streaming.topic import Source, Topic, Update
 from exchange.services.web.streaming.upstream import within
+from exchange.services.web.trading.account import account_of, own_account
 
 BALANCE_POLL_S = 2.0
 """Deposits and transfers cause no execution report."""

@@ -15,11 +15,11 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, Moment, end_ns, endpoint, start_ns
 from exchange.services.web.binance.errors import Refusal
 from exchange.services.web.decoding import Params
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading.account import account_of
 
 DEPOSIT_STATUS = {
     "pending": 0,

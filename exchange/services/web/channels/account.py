@@ -17,9 +17,9 @@ from exchange.services.web.decoding import Id, Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import account_views as views
 from exchange.services.web.market import venue_reports
-from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import batches
+from exchange.services.web.websocket import Updates, channel
 
 REVALUE_S = 0.5
 Position = Annotated[str, msgspec.Meta(pattern="^[1-9][0-9]{0,999}$")]

@@ -6,8 +6,8 @@ from exchange.services.runtime import Permission
 from exchange.services.runtime.peers.announcements import watch_announcements
 from exchange.services.web.decoding import Params
 from exchange.services.web.gateway import Call
-from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.websocket import Updates, channel
 
 
 @channel("announcements", Permission.PUBLIC)

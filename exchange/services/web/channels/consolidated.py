@@ -10,9 +10,9 @@ from msgspec import Meta
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Name, Params
 from exchange.services.web.gateway import Call
-from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import paced
+from exchange.services.web.websocket import Updates, channel
 
 
 class OutsideMarket(Params, frozen=True):

@@ -9,9 +9,9 @@ from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Id, Name, Params
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import public_views as views
-from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import CADENCE_S, batches, book_updates, paced
+from exchange.services.web.websocket import Updates, channel
 
 DEPTHS = (10, 50, 200, 1000)
 RECENT_TRADES = 50

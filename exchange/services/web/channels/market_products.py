@@ -9,9 +9,9 @@ from exchange.services.web.channels.market_data import TICKER_S, OneSymbol
 from exchange.services.web.decoding import Params
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import public_views as views
-from exchange.services.web.streaming.protocol import Updates, channel
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import paced
+from exchange.services.web.websocket import Updates, channel
 
 
 @channel("book-orders", Permission.PUBLIC)

@@ -1,1 +1,1 @@
-"""HTTP machinery: the listener, request guards, routing and the OpenAPI document."""
+"""HTTP machinery: the listener, routing and the OpenAPI document."""

@@ -15,8 +15,8 @@ from aiohttp.http import HttpProcessingError
 from exchange.config.address import is_loopback
 from exchange.services.runtime.ipc.shared_memory import Counts
 from exchange.services.web.config import Config
-from exchange.services.web.http.proxies import Proxies
 from exchange.services.web.problems import Problem
+from exchange.services.web.proxies import Proxies
 
 FIRST_REQUEST_S = 10.0
 KEEPALIVE_S = 75.0

@@ -13,18 +13,17 @@ from exchange.client import ClientError
 from exchange.errors import invalid
 from exchange.model.enums import Side
 from exchange.services.runtime import Permission
-from exchange.services.web.binance import orders
-from exchange.services.web.binance.endpoints import Caller
-from exchange.services.web.binance.list_placement import Linked, place_list
-from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import check_filters
 from exchange.services.web.decoding import Amount, ClientId, Name, Params, View, choose
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import route
 from exchange.services.web.market.account_views import LifetimeName, Order, SideName
 from exchange.services.web.market.history_views import record_view
 from exchange.services.web.market.order_requests import NewOrder
+from exchange.services.web.market.units import Market
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import orders
+from exchange.services.web.trading.checks import check_filters
+from exchange.services.web.trading.lists import Linked, PartlyFailed, place_list, records_of
 
 
 class Bracket(NewOrder, frozen=True):
@@ -81,13 +80,13 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
         raise invalid("stopLossPrice", "is required, unless takeProfitPrice is the only exit")
     if params.quantity is None:
         raise invalid("quantity", "is required, because the exits need one")
-    caller, pair = await _scope(call, params)
-    if params.reduce_only_exits and pair.instrument.base_asset:
+    caller, market = await _scope(call, params)
+    if params.reduce_only_exits and market.instrument.base_asset:
         raise invalid("reduceOnlyExits", "a spot pair has no position to reduce")
-    entry = params.command(pair, caller.account())
+    entry = params.command(market, caller.account())
     side = "SELL" if entry.side == Side.BUY.value else "BUY"
     shared = NewOrder(
-        pair.symbol,
+        market.symbol,
         side,
         time_in_force="GTC",
         quantity=params.quantity,
@@ -95,18 +94,18 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
     )
     prices = {"stopLossPrice": stop, "stopLossLimitPrice": limit, "takeProfitPrice": profit}
     legs = [Linked(entry, given_id=params.client_order_id or "")]
-    for command in _stop_and_limit(caller, pair, shared, prices):
+    for command in _stop_and_limit(caller, market, shared, prices):
         legs.append(Linked(command, parent=0, other=1 if legs[1:] else None))
     start = params.stop_price if params.price is None else params.price
-    if start is None and not await orders.last_use(caller, pair.symbol, entry.cl_ord_id):
-        book = await call.ctx.client.order_book(pair.symbol, depth=1)
+    if start is None and not await orders.last_use(caller, market.symbol, entry.cl_ord_id):
+        book = await call.ctx.client.order_book(market.symbol, depth=1)
         start = next(
-            (Decimal(pair.price(x.price)) for x in (book.asks if side == "SELL" else book.bids)),
+            (Decimal(market.price(x.price)) for x in (book.asks if side == "SELL" else book.bids)),
             None,
         )
     for other in (start, stop):
         _check_beyond("takeProfitPrice", profit, other, side)
-    return await _place(caller, pair, legs, "OTO")
+    return await _place(caller, market, legs, "OTO")
 
 
 @route("POST", "/order-lists/oco", Permission.TRADE, status=201)
@@ -115,10 +114,10 @@ async def place_oco(call: Call, params: Oco) -> OrderList:
 
     It is completed and retried as a bracket is.
     """
-    caller, pair = await _scope(call, params)
+    caller, market = await _scope(call, params)
     side = Side(choose(Side, params.side, "side")).name
     shared = NewOrder(
-        pair.symbol,
+        market.symbol,
         side,
         time_in_force=params.time_in_force,
         quantity=params.quantity,
@@ -129,18 +128,17 @@ async def place_oco(call: Call, params: Oco) -> OrderList:
         "stopLimitPrice": params.stop_limit_price,
         "price": params.price,
     }
-    stop, limit = _stop_and_limit(caller, pair, shared, prices)
+    stop, limit = _stop_and_limit(caller, market, shared, prices)
     _check_beyond("price", params.price, params.stop_price, side)
     legs = [Linked(stop, given_id=params.client_order_id), Linked(limit, other=0)]
-    return await _place(caller, pair, legs, "OCO")
+    return await _place(caller, market, legs, "OCO")
 
 
-async def _scope(call: Call, params: Bracket | Oco) -> tuple[Caller, Pair]:
+async def _scope(call: Call, params: Bracket | Oco) -> tuple[Call, Market]:
     market = await call.markets.get(params.symbol, status=422)
-    pairs, account = call.gateway.spellings.current(""), call.account(params.account)
+    account = call.account(params.account)
     await call.ctx.sync()  # the account may be new
-    caller = Caller(call.gateway, call.principal, call.address, pairs, account)
-    return caller, pairs.of(market.instrument)
+    return Call(call.gateway, call.principal, call.address, chosen_account=account), market
 
 
 def _check_beyond(field: str, limit: Decimal | None, other: Decimal | None, side: str) -> None:
@@ -151,19 +149,19 @@ def _check_beyond(field: str, limit: Decimal | None, other: Decimal | None, side
 
 
 def _stop_and_limit(
-    caller: Caller, pair: Pair, shared: NewOrder, prices: dict[str, Decimal | None]
+    caller: Call, market: Market, shared: NewOrder, prices: dict[str, Decimal | None]
 ) -> list[pb.NewOrder]:
     """`prices` are the stop, its limit and the other order's limit, by their field names.
 
     Each is checked now, because the first order may have traded before the engine sees the next.
     """
     for number, (field, price) in enumerate(prices.items()):
-        units = pair.price_units(price, field)
+        units = market.price_units(price, field)
         probe = (
             pb.NewOrder(price=units) if number else pb.NewOrder(terms=OrderTerms(stop_price=units))
         )
         try:
-            check_filters(pair, probe)
+            check_filters(market, probe)
         except Problem as problem:
             problem.extra["field"] = field
             raise
@@ -174,18 +172,16 @@ def _stop_and_limit(
         wanted.append(replace(shared, order_type=kind, stop_price=stop, price=stop_limit))
     if limit is not None:
         wanted.append(replace(shared, price=limit))
-    return [order.command(pair, caller.account()) for order in wanted]
+    return [order.command(market, caller.account()) for order in wanted]
 
 
-async def _place(caller: Caller, pair: Pair, legs: list[Linked], kind: str) -> OrderList:
+async def _place(caller: Call, market: Market, legs: list[Linked], kind: str) -> OrderList:
     try:
-        placed = await place_list(caller, pair, legs, kind, reuses_ids=False)
-    except Problem as problem:
-        if problem.code == "PARTLY_FAILED":  # a 4xx would claim that nothing has happened
-            raise Problem(502, problem.code, str(problem)) from None
-        raise
+        placed = await place_list(caller, market, legs, kind, reuses_ids=False)
+    except PartlyFailed as problem:  # a 4xx would claim that nothing has happened
+        raise Problem(502, problem.code, str(problem)) from None
     try:
-        records = [await orders.find(caller, pair.symbol, one["orderId"], "") for one in placed]
+        records = await records_of(caller, market, placed)
     except ClientError as error:
         detail = f"the orders were placed, but cannot be read now: {error}"
         raise Problem(

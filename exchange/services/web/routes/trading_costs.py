@@ -9,10 +9,10 @@ from exchange.model.money.risk import AccountFlag, AccountLimits
 from exchange.model.notation.decimals import decimal_text
 from exchange.rpc.translate.risk import account_limits_of
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.account import PPM_DECIMALS, fee_schedules
 from exchange.services.web.decoding import Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import route
+from exchange.services.web.trading.account import PPM_DECIMALS, fee_schedules
 
 BP_DECIMALS = 4
 

@@ -1,1 +1,1 @@
-"""WebSocket machinery: connections, shared topics and the native protocol."""
+"""WebSocket machinery: connections and shared topics."""

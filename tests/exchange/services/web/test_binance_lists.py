@@ -7,8 +7,8 @@ import math
 import pytest
 
 from exchange.client.messages import MemberLimits
-from exchange.services.web.binance import list_placement, orders
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import lists, orders
 from tests.binance_rig import ETH, crypto_venue
 from tests.exchange.services.web.test_binance_orders import ENTRY, OCO
 from tests.waiting import eventually
@@ -21,8 +21,8 @@ OTOCO |= {"pendingBelowType": "STOP_LOSS", "pendingBelowStopPrice": 2900}
 
 @pytest.fixture
 async def rig(tmp_path, monkeypatch):
-    monkeypatch.setattr(list_placement, "RECHECK_S", 0.02)
-    monkeypatch.setattr(list_placement, "ABANDONED_S", math.inf)
+    monkeypatch.setattr(lists, "RECHECK_S", 0.02)
+    monkeypatch.setattr(lists, "ABANDONED_S", math.inf)
     async with crypto_venue(tmp_path) as running:
         await running.admin.set_member_limits("trader", MemberLimits())
         yield running
@@ -61,28 +61,28 @@ async def test_a_list_that_would_fail_after_its_entry_has_traded_is_refused_befo
         await rig.dealer.delete("openOrders", symbol=ETH)
         assert (await rig.dealer.limit("BUY", 1, 3060))["status"] == "FILLED"
         await rig.dealer.limit("SELL", 1, 2990)
-    assert await rig.admin.list_records(list_placement.NAMESPACE) == []
+    assert await rig.admin.list_records(lists.NAMESPACE) == []
 
 
 async def cut_short(rig, monkeypatch, key, path, terms):
     """Lose the list's second order. Nothing takes the list over before `finished`."""
-    send = orders.send
+    send = orders.send_order
 
     async def first_only(call, pair, command, **options):
         if command.terms.parent_cl_ord_id or command.terms.oco_cl_ord_id:
             raise Problem(503, "OUTCOME_UNKNOWN", "lost")
         return await send(call, pair, command, **options)
 
-    monkeypatch.setattr(list_placement, "ABANDONED_S", math.inf)
+    monkeypatch.setattr(lists, "ABANDONED_S", math.inf)
     with monkeypatch.context() as patch:
-        patch.setattr(orders, "send", first_only)
+        patch.setattr(orders, "send_order", first_only)
         assert (await key.post(path, **terms))["code"] == -1007
 
 
 async def finished(rig, monkeypatch):
     await rig.caught_up()
-    monkeypatch.setattr(list_placement, "ABANDONED_S", 0)
-    await eventually(lambda: not rig.context("web").records.count(list_placement.NAMESPACE))
+    monkeypatch.setattr(lists, "ABANDONED_S", 0)
+    await eventually(lambda: not rig.context("web").records.count(lists.NAMESPACE))
 
 
 async def test_a_list_that_was_cut_short_is_finished_or_withdrawn(rig, monkeypatch, caplog):
@@ -98,7 +98,7 @@ async def test_a_list_that_was_cut_short_is_finished_or_withdrawn(rig, monkeypat
     assert await open_orders() == []
 
     with monkeypatch.context() as patch:
-        patch.setattr(list_placement, "LEGS_WITHIN_S", -1)
+        patch.setattr(lists, "LEGS_WITHIN_S", -1)
         await cut_short(rig, monkeypatch, ivy, "orderList/oto", OTO | {"listClientOrderId": "old"})
         await finished(rig, monkeypatch)
     assert await open_orders() == []

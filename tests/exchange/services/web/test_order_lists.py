@@ -5,8 +5,8 @@ from __future__ import annotations
 from decimal import Decimal
 
 from exchange.client.messages import AccountLimits, MarginTerms, MemberLimits
-from exchange.services.web.binance import list_placement, orders
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import lists, orders
 from tests.waiting import eventually
 from tests.web_rig import pick
 
@@ -54,8 +54,8 @@ async def test_an_investor_s_bracket_is_checked_first_and_placed_once(rig, bob):
 async def test_the_next_web_process_adds_the_exits_in_a_customer_s_account(rig, alice, monkeypatch):
     await rig.admin.create_account("alice", "client", independent=True)
     await rig.admin.adjust_cash("alice", "client", "USD", "5000", reason="deposit")
-    send = orders.send
-    monkeypatch.setattr(list_placement, "ABANDONED_S", float("inf"))
+    send = orders.send_order
+    monkeypatch.setattr(lists, "ABANDONED_S", float("inf"))
 
     async def lose_the_exits(call, pair, command, **options):
         if command.terms.parent_cl_ord_id:
@@ -63,12 +63,12 @@ async def test_the_next_web_process_adds_the_exits_in_a_customer_s_account(rig, 
         return await send(call, pair, command, **options)
 
     with monkeypatch.context() as patch:
-        patch.setattr(orders, "send", lose_the_exits)
+        patch.setattr(orders, "send_order", lose_the_exits)
         await alice.post(PATH, BRACKET | {"account": "client"}, status=503)
         assert len(await open_orders(alice)) == 1
         await rig.stop("web")
-    monkeypatch.setattr(list_placement, "ABANDONED_S", 0)
-    monkeypatch.setattr(list_placement, "LEGS_WITHIN_S", float("inf"))
+    monkeypatch.setattr(lists, "ABANDONED_S", 0)
+    monkeypatch.setattr(lists, "LEGS_WITHIN_S", float("inf"))
     await rig.restart("web")
 
     async def is_complete():
@@ -128,13 +128,13 @@ async def test_limits_leave_no_entry_without_exits(rig, alice, bob):
 async def test_a_fill_keeps_its_stop_if_a_new_limit_rejects_the_other_exit(
     rig, alice, bob, monkeypatch
 ):
-    check, limits = list_placement.check_exits, AccountLimits(max_order_notional="1020")
+    check, limits = lists.check_exits, AccountLimits(max_order_notional="1020")
 
     async def check_then_limit(*arguments):
         await check(*arguments)
         await rig.admin.set_account_limits("alice", "alice", limits)
 
-    monkeypatch.setattr(list_placement, "check_exits", check_then_limit)
+    monkeypatch.setattr(lists, "check_exits", check_then_limit)
     await bob.order("SELL", 6, 100)
     assert (await alice.post(PATH, BRACKET, status=502))["code"] == "PARTLY_FAILED"
     assert [pick(row, "orderType quantity") for row in await open_orders(alice)] == [["STOP", "6"]]

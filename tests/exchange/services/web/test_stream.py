@@ -11,8 +11,8 @@ import pytest
 
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Params
-from exchange.services.web.streaming.protocol import CHANNELS, Channel
 from exchange.services.web.streaming.topic import Update
+from exchange.services.web.websocket import CHANNELS, Channel
 from tests.web_rig import pick
 
 

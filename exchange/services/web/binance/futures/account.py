@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.services.runtime import Permission, allows
-from exchange.services.web.binance.account import account_of, commission_fields
+from exchange.services.web.binance.account import commission_fields
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.futures.contracts import (
     adl_quantile,
@@ -15,6 +15,7 @@ from exchange.services.web.binance.futures.contracts import (
     unused_position,
 )
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
+from exchange.services.web.trading.account import account_of
 
 TOTALS = (
     *("initialMargin", "maintMargin", "walletBalance", "unrealizedProfit", "marginBalance"),

@@ -13,7 +13,6 @@ from exchange.model.enums import OrderFlag
 from exchange.model.units import QTY_MAX
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.errors import (
     CANCEL_REJECTED,
@@ -22,17 +21,14 @@ from exchange.services.web.binance.errors import (
 from exchange.services.web.binance.futures.order_entry import cancel_live, live_orders
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, stored_algo_view
 from exchange.services.web.binance.futures.tickets import AlgoTicket
-from exchange.services.web.binance.order_shapes import (
-    order_id,
-)
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import (
-    check_trigger,
-    require_untriggered,
-)
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import ClientId, Id
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading.account import account_of
+from exchange.services.web.trading.checks import check_trigger, require_untriggered
+from exchange.services.web.trading.orders import find, last_use, withdraw
+from exchange.services.web.trading.tags import order_id
 
 GROWTH_MAX = 1000
 
@@ -48,7 +44,7 @@ class AlgoRef(AnySymbol, frozen=True):
         if not (self.algo_id or self.client_algo_id):
             raise invalid("algoId", "it or clientAlgoId is required")
         symbol = await call.pairs.filter(self.symbol)
-        record = await orders.find(call, symbol, self.algo_id, self.client_algo_id)
+        record = await find(call, symbol, self.algo_id, self.client_algo_id)
         pair = await call.pairs.served(symbol or record.order.symbol)
         if not (pair and is_algo(record.order)):
             raise Problem(404, "UNKNOWN_ORDER", "that is not an algo order in a perpetual")
@@ -79,12 +75,12 @@ async def _whole_position(call: Caller, pair: Pair) -> Decimal:
 
 async def _check_trigger(call: Caller, pair: Pair, command: pb.NewOrder) -> None:
     if not command.flags & OrderFlag.TRIGGER_ON_MARK:
-        await check_trigger(call, pair, command)
+        await check_trigger(call, pair, command, field="triggerPrice")
         return
     (contract,) = await call.ctx.client.perpetuals([pair.symbol])
     if contract.mark_price:
         mark = pair.price_units(Decimal(contract.mark_price), "markPrice")
-        require_untriggered(pair, command, (mark,), "the mark")
+        require_untriggered(pair, command, (mark,), "the mark", "triggerPrice")
 
 
 @endpoint("POST /fapi/v1/algoOrder", "algoOrder.place", Permission.TRADE, ORDER_REJECTED)
@@ -96,7 +92,7 @@ async def place(call: Caller, params: AlgoTicket) -> Json:
     try:
         await _check_trigger(call, pair, command)
     except Problem:
-        if name and (earlier := await orders.last_use(call, pair.symbol, name)):
+        if name and (earlier := await last_use(call, pair.symbol, name)):
             if command.flags & OrderFlag.REDUCE_ONLY:  # it was sized at its release
                 command.order_qty = min(command.order_qty, earlier.order.order_qty)
             if orders.is_retry_of(command, earlier.order):
@@ -117,7 +113,7 @@ async def query(call: Caller, params: AlgoRef) -> Json:
 async def cancel(call: Caller, params: AlgoRef) -> Json:
     """Cancel an algo order, also after its release."""
     pair, record = await params.find(call)
-    await orders.withdraw(call, record)
+    await withdraw(call, record)
     view = stored_algo_view(pair, record)
     return {x: view[x] for x in ("algoId", "clientAlgoId")} | {"code": "200", "msg": "success"}
 

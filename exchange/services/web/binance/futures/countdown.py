@@ -17,12 +17,12 @@ from exchange.errors import ClientFault
 from exchange.model.units import NS_PER_MS
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.runtime import Permission, Principal, Shard
-from exchange.services.web.binance.account import own_account
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.futures.order_entry import cancel_live
+from exchange.services.web.binance.gateway import DialectGateway
 from exchange.services.web.binance.selection import OneSymbol
-from exchange.services.web.gateway import Gateway
 from exchange.services.web.problems import RETRIED, Problem, problem_of
+from exchange.services.web.trading.account import own_account
 
 NAMESPACE = "web.countdown"
 COUNTDOWN_MAX_MS = 86_400_000
@@ -63,7 +63,7 @@ async def set_countdown(call: Caller, params: Countdown) -> Json:
     return {"symbol": pair.name, "countdownTime": str(params.countdown_time)}
 
 
-async def watch(gateway: Gateway, shard: Shard) -> None:
+async def watch(gateway: DialectGateway, shard: Shard) -> None:
     """End a shard's countdowns as they run out. One that cannot be read has run out."""
     while True:
         await asyncio.sleep(CHECK_S)
@@ -79,7 +79,7 @@ async def watch(gateway: Gateway, shard: Shard) -> None:
             del due[:AT_ONCE]
 
 
-async def _end(gateway: Gateway, shard: Shard, key: str, version: int) -> None:
+async def _end(gateway: DialectGateway, shard: Shard, key: str, version: int) -> None:
     """Postponing it first keeps other processes away, and brings it back if this one fails."""
     client = shard.client
     try:
@@ -93,14 +93,14 @@ async def _end(gateway: Gateway, shard: Shard, key: str, version: int) -> None:
             gateway.ctx.log.warning("countdown %r is not finished yet: %s", key, error)
 
 
-async def _cancel(gateway: Gateway, shard: Shard, key: str) -> None:
+async def _cancel(gateway: DialectGateway, shard: Shard, key: str) -> None:
     """It acts as the member, because the key or user that set it may be disabled by now."""
     member, _, rest = key.partition(" ")
     account, _, number = rest.partition(" ")
     symbol = shard.directory.symbol(int(number) if number.isdecimal() else 0)
     try:
         pairs = gateway.spellings.current("", is_futures=True)
-        call = Caller(gateway, Principal(member), "", pairs, account)
+        call = Caller(gateway, Principal(member), "", pairs, chosen_account=account)
         await cancel_live(call, symbol, released=True)
     except (Problem, ClientError, ClientFault) as error:
         if problem_of(error).status in RETRIED:

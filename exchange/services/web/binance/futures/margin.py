@@ -16,7 +16,6 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, Moment, endpoint
 from exchange.services.web.binance.errors import (
     Refusal,
@@ -28,6 +27,7 @@ from exchange.services.web.binance.futures.records import income_rows, transacti
 from exchange.services.web.binance.futures.tickets import require_one_way
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol, Window
 from exchange.services.web.decoding import Amount, Id, Name, Params
+from exchange.services.web.trading.account import account_of
 
 REFUSED = -2010
 DONE = {"code": 200, "msg": "success"}

@@ -27,14 +27,13 @@ from exchange.services.web.binance.errors import (
 from exchange.services.web.binance.futures.order_views import is_released, order_view
 from exchange.services.web.binance.futures.tickets import Ticket
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import (
-    check_filters,
-)
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params, convert, json_object
 from exchange.services.web.market.history_views import too_late
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading.checks import check_filters
+from exchange.services.web.trading.orders import find, list_open, withdraw
 
 BATCH_MAX, CANCELS_MAX = 5, 10
 CANCELS_AT_ONCE = 20
@@ -49,7 +48,7 @@ class OrderRef(OneSymbol, frozen=True):
     async def find(self, call: Caller) -> tuple[Pair, OrderRecord]:
         """The order and its instrument."""
         pair = await call.pairs.get(self.symbol)
-        record = await orders.find(call, pair.symbol, self.order_id, self.orig_client_order_id)
+        record = await find(call, pair.symbol, self.order_id, self.orig_client_order_id)
         if record.order.leaves_qty and not is_released(record.order):
             raise Problem(404, "UNKNOWN_ORDER", "it waits for its trigger; use /fapi/v1/algoOrder")
         return pair, record
@@ -120,7 +119,7 @@ async def modify(call: Caller, params: Change) -> Json:
 async def cancel(call: Caller, params: OrderRef) -> Json:
     """Cancel an order."""
     pair, record = await params.find(call)
-    return _changed(pair, record.order, await orders.withdraw(call, record))
+    return _changed(pair, record.order, await withdraw(call, record))
 
 
 def _changed(pair: Pair, order: Order, report: ExecutionReport) -> Json:
@@ -148,7 +147,7 @@ async def live_orders(call: Caller, symbol: str, *, released: bool) -> list[tupl
     """The open orders in perpetuals: those in the book, or those that wait for a trigger."""
     return [
         (pair, row)
-        for row in await orders.open_orders(call, await call.pairs.filter(symbol))
+        for row in await list_open(call, await call.pairs.filter(symbol))
         if is_released(row) == released and (pair := await call.pairs.served(row.symbol))
     ]
 
@@ -162,16 +161,16 @@ async def open_orders(call: Caller, params: AnySymbol) -> list[Json]:
 async def cancel_live(call: Caller, symbol: str, *, released: bool) -> Json:
     """Cancel `live_orders` one by one, because a mass cancel would take both kinds."""
 
-    async def withdraw(row: Order) -> None:
+    async def cancel_one(row: Order) -> None:
         try:
-            await orders.withdraw(call, OrderRecord(order=row))
+            await withdraw(call, OrderRecord(order=row))
         except Problem as problem:
             if problem.code != "TOO_LATE":
                 raise
 
     rows = await live_orders(call, (await call.pairs.get(symbol)).symbol, released=released)
     for start in range(0, len(rows), CANCELS_AT_ONCE):
-        await asyncio.gather(*(withdraw(row) for _, row in rows[start : start + CANCELS_AT_ONCE]))
+        await asyncio.gather(*(cancel_one(row) for _, row in rows[start : start + CANCELS_AT_ONCE]))
     return {"code": 200, "msg": "success"}
 
 

@@ -12,14 +12,12 @@ from exchange.model.enums import OrderFlag, OrdType
 from exchange.model.notation.decimals import decimal_text
 from exchange.services.web.binance import order_shapes
 from exchange.services.web.binance.endpoints import Json
-from exchange.services.web.binance.order_shapes import (
-    STP_NAMES,
-    Row,
-)
+from exchange.services.web.binance.order_shapes import STP_NAMES
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.tags import (
+from exchange.services.web.trading.tags import (
     CLOSE_POSITION,
     FUTURES_KINDS,
+    Row,
     read_tags,
 )
 

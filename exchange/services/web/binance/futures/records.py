@@ -18,7 +18,6 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import history
-from exchange.services.web.binance.account import account_of
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.futures.contracts import total
 from exchange.services.web.binance.futures.order_views import (
@@ -36,6 +35,7 @@ from exchange.services.web.decoding import (
     Limit,
     Name,
 )
+from exchange.services.web.trading.account import account_of
 
 SEARCHED_MAX = 50_000
 INCOME_TYPES = {

@@ -28,13 +28,13 @@ from exchange.services.web.binance.placement import (
     check_given,
 )
 from exchange.services.web.binance.selection import OneSymbol
-from exchange.services.web.binance.tags import (
+from exchange.services.web.decoding import Amount, ClientId, Name, convert
+from exchange.services.web.market.order_requests import NewOrder
+from exchange.services.web.trading.tags import (
     CLOSE_POSITION,
     FUTURES,
     Tags,
 )
-from exchange.services.web.decoding import Amount, ClientId, Name, convert
-from exchange.services.web.market.order_requests import NewOrder
 
 CALLBACK_BP_MAX = 1000
 

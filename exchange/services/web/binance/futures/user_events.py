@@ -11,7 +11,6 @@ from exchange.model.money.perpetual import LeverageChanged, MarginMoved, Payment
 from exchange.model.money.risk_event import VariationSettled
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime.shard import while_up
-from exchange.services.web.binance.account import account_of, own_account
 from exchange.services.web.binance.endpoints import Caller, Json
 from exchange.services.web.binance.futures.contracts import asset_view, position_view
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, order_view
@@ -26,6 +25,7 @@ from exchange.services.web.binance.shapes import Updates, abbreviated
 from exchange.services.web.market.account_views import new_reports
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import within
+from exchange.services.web.trading.account import account_of, own_account
 
 POLL_S = 0.2
 """How often the queue of payments is read while no report arrives."""

@@ -1,4 +1,4 @@
-"""What the dialect keeps in an order's `tags`: its strategy, and its place in an order list."""
+"""What an order's `tags` hold here: its place in an order list, and its Binance strategy."""
 
 from __future__ import annotations
 
@@ -7,8 +7,13 @@ from urllib.parse import parse_qsl, urlencode
 
 import msgspec
 
+from exchange.client.messages import ExecutionReport, Order
+
 PREFIX = "binance:"
 FUTURES_KINDS = FUTURES, CLOSE_POSITION = "F", "C"
+NO_LIST = -1
+
+Row = Order | ExecutionReport
 
 
 class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -54,3 +59,14 @@ def read_tags(text: str) -> Tags:
         return msgspec.convert(dict(parse_qsl(query), name=name), Tags, strict=False)
     except msgspec.ValidationError:
         return NO_TAGS
+
+
+def order_id(row: Row) -> int:
+    """An order keeps it when its symbol moves to another shard."""
+    return row.first_order_id or row.order_id
+
+
+def list_id(row: Row) -> int:
+    """The id of an order's list, or NO_LIST."""
+    tags = read_tags(row.tags)
+    return (tags.first or order_id(row)) if tags.legs else NO_LIST

@@ -1,0 +1,162 @@
+"""Checks before an order is sent, where the engine's own would come too late."""
+
+from __future__ import annotations
+
+import asyncio
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.model.money.risk import BASIS_POINTS, MARKET_COLLAR_BP, RETAIL_COLLAR_BP
+from exchange.model.notation.decimals import decimal_text, parse_units
+from exchange.model.orders.order_limits import TRANCHES_MAX, WHOLE_BP
+from exchange.model.units import CASH_DECIMALS, notional
+from exchange.rpc.translate.risk import account_limits_of
+from exchange.services.web.gateway import Call
+from exchange.services.web.market.units import Market
+from exchange.services.web.problems import Problem
+from exchange.services.web.trading.account import account_of
+
+IF_TOUCHED = (api.ORD_TYPE_MARKET_IF_TOUCHED, api.ORD_TYPE_LIMIT_IF_TOUCHED)
+
+
+def check_filters(market: Market, order: pb.NewOrder) -> None:
+    """Apply the instrument's filters where the engine's own check would come too late.
+
+    The value of a market order with a quantity depends on the book, and is left to the engine.
+    """
+    row, terms, qty = market.instrument, order.terms, order.order_qty
+    for price in filter(None, (order.price, terms.stop_price)):
+        if price % (tick := row.tick_at(price)):
+            detail = f"{market.price(price)} is not a multiple of the tick {market.step(tick)}"
+            raise Problem(422, "PRICE_NOT_A_TICK_MULTIPLE", detail)
+    if order.price and not (band := row.band()).holds(order.price):
+        detail = f"the price must be from {market.price(band.low)} to {market.price(band.high)}"
+        raise Problem(422, "PRICE_OUT_OF_BAND", detail)
+    for size in filter(None, (qty, terms.display_qty)):
+        if size % row.lot_size:
+            detail = f"{market.quantity(size)} is not a multiple of {market.quantity(row.lot_size)}"
+            raise Problem(422, "QUANTITY_NOT_A_LOT_MULTIPLE", detail)
+    if qty and not row.min_order_qty <= qty <= row.max_order_qty:
+        least, most = map(market.quantity, (row.min_order_qty, row.max_order_qty))
+        reason = "BELOW_MIN_ORDER_QTY" if qty < row.min_order_qty else "ABOVE_MAX_ORDER_QTY"
+        raise Problem(422, reason, f"the quantity must be from {least} to {most}")
+    price = order.price or terms.stop_price
+    value = parse_units(terms.cash_qty or "0", CASH_DECIMALS, most=None)
+    is_small = 0 < (value or price * qty * row.cash_scale) < row.min_order_notional
+    if is_small and not order.flags & api.ORDER_FLAG_REDUCE_ONLY:
+        detail = f"the order must be worth at least {market.min_notional} {row.currency}"
+        raise Problem(422, "BELOW_MIN_ORDER_NOTIONAL", detail)
+    if 0 < row.max_order_notional < notional(price, qty, row.contract_multiplier):
+        raise Problem(422, "ABOVE_MAX_ORDER_NOTIONAL", "the order is worth more than maxNotional")
+    if terms.display_qty and not terms.display_qty <= qty <= terms.display_qty * TRANCHES_MAX:
+        detail = f"icebergQty must divide the quantity into 1 to {TRANCHES_MAX} parts"
+        raise Problem(422, "INVALID_DISPLAY_QTY", detail)
+    if terms.trail >= WHOLE_BP:
+        raise Problem(422, "INVALID_TRAIL", f"trailingDelta must be below {WHOLE_BP}")
+
+
+async def check_trigger(
+    call: Call,
+    market: Market,
+    order: pb.NewOrder,
+    entry: pb.NewOrder | None = None,
+    field: str = "stopPrice",
+) -> None:
+    """Refuse a stop that the market has passed, which the engine would release at once.
+
+    The engine compares it with the last price, moved into the spread if it lies outside. For the
+    exit of an `entry`, the market is where that will first trade.
+    """
+    if not order.terms.stop_price:
+        return
+    client = call.ctx.client
+    row, book = await asyncio.gather(
+        client.get_instrument(market.symbol), client.order_book(market.symbol, depth=1)
+    )
+    last = row.last_px or row.reference_price
+    if entry:
+        best, others = (min, book.asks) if entry.side == api.SIDE_BUY else (max, book.bids)
+        starts = [entry.terms.stop_price] if entry.terms.stop_price else [x.price for x in others]
+        last = best(filter(None, [entry.price, *starts]), default=last)
+    if not last:
+        return
+    mark = last
+    if not entry and book.bids and book.asks and book.bids[0].price < book.asks[0].price:
+        mark = min(max(last, book.bids[0].price), book.asks[0].price)
+    require_untriggered(
+        market, order, (last, mark), "the working order's fill" if entry else "the market", field
+    )
+
+
+def require_untriggered(
+    market: Market, order: pb.NewOrder, prices: tuple[int, ...], where: str, field: str
+) -> None:
+    """Refuse a stop that one of these prices has reached."""
+    stop = order.terms.stop_price
+    waits_for_rise = (order.side == api.SIDE_BUY) != (order.ord_type in IF_TOUCHED)
+    price = max(prices) if waits_for_rise else min(prices)
+    if price >= stop if waits_for_rise else price <= stop:
+        side = "above" if waits_for_rise else "below"
+        detail = f"{field} {market.price(stop)} must be {side} {where} at {market.price(price)}"
+        raise Problem(422, "WOULD_TRIGGER", detail)
+
+
+async def check_exits(
+    call: Call, market: Market, entry: pb.NewOrder, exits: list[pb.NewOrder]
+) -> None:
+    """Raise the Problem of the first exit that the engine would reject at the present prices.
+
+    The engine sees an exit only after the entry, and then applies RULEBOOK R8.6 and R8.7 itself.
+    """
+    row, client = market.instrument, call.client_on(call.ctx.shard_of(market.symbol))
+    (portfolio,), (mark, touch) = await asyncio.gather(
+        client.portfolios(call.member(), account_of(call)), _prices_after(call, market, entry)
+    )
+    limits = account_limits_of(portfolio.limits, 0)
+    collar = limits.collar_bp or RETAIL_COLLAR_BP * portfolio.limits.retail
+    is_bounded = limits.account_type or limits.credit_limit or collar
+    reach = (collar or row.static_band_bp or MARKET_COLLAR_BP) if is_bounded else 0
+    for order in exits:
+        price, stop, qty = order.price, order.terms.stop_price, order.order_qty
+        name = f"the exit at {market.price(price or stop)}"
+        if order.side == api.SIDE_BUY:
+            anchor, valued = max(mark, stop), price or max(mark, stop)
+            worst = price or max(touch or mark, stop) * (BASIS_POINTS + reach) // BASIS_POINTS
+            beyond = (price or touch or anchor) - anchor
+        else:
+            anchor, valued = min(mark or stop, stop or mark), max(price or stop, mark)
+            worst = max(price, touch or mark) or stop
+            beyond = anchor - (price or touch or anchor)
+        if 0 < row.max_order_notional < notional(valued, qty, row.contract_multiplier):
+            detail = f"{name} would be worth more than an order in {market.symbol} may be"
+            raise Problem(422, "ABOVE_MAX_ORDER_NOTIONAL", detail)
+        if 0 < limits.max_order_notional < (value := worst * qty * row.cash_scale):
+            detail = (
+                f"{name} could be worth {decimal_text(value, CASH_DECIMALS)} {row.currency}, "
+                f"but the account's limit for one order is {portfolio.limits.max_order_notional}"
+            )
+            raise Problem(422, "ABOVE_MAX_ORDER_NOTIONAL", detail)
+        if 0 < anchor * collar < beyond * BASIS_POINTS:
+            detail = (
+                f"an exit could trade at {market.price(price or touch)}, outside the account's "
+                f"collar of {collar} bp around {market.price(anchor)}"
+            )
+            raise Problem(422, "PRICE_OUTSIDE_COLLAR", detail)
+
+
+async def _prices_after(call: Call, market: Market, entry: pb.NewOrder) -> tuple[int, int]:
+    """The last price once the entry is in, and the best price that an exit meets; 0 for none."""
+    client = call.ctx.client
+    row, book = await asyncio.gather(
+        client.get_instrument(market.symbol), client.order_book(market.symbol, depth=1)
+    )
+    mark = row.last_px or row.reference_price
+    if row.phase != api.PHASE_CONTINUOUS:
+        return mark, 0
+    bid, ask = (side[0].price if side else 0 for side in (book.bids, book.asks))
+    best, own, other = (max, bid, ask) if entry.side == api.SIDE_BUY else (min, ask, bid)
+    if entry.terms.stop_price:
+        return mark, own
+    if other and entry.price in {0, best(entry.price, other)}:
+        return other, own
+    return mark, best(filter(None, (own, entry.price)), default=0)
