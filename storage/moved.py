@@ -170,10 +170,19 @@ MOVED = {
     "exchange.client.shard_calls": "exchange.client.shards.calls",
     "exchange.client.shard_portfolios": "exchange.client.shards.portfolios",
     "exchange.client.shard_routing": "exchange.client.shards.routing",
+    "exchange.client.shard_routing:Rpc": "exchange.rpc.catalogue",
     "exchange.client.shard_services": "exchange.client.shards.services",
     "exchange.client.shard_session": "exchange.client.shards.session",
     "exchange.client.shard_streams": "exchange.client.shards.streams",
     "exchange.client.shard_transfer_calls": "exchange.client.calls.shard_transfer",
+    "exchange.client.shards.routing:Change EARLIER_S ELSEWHERE SYMBOL_MOVED": (
+        "exchange.client.shards.orders"
+    ),
+    "exchange.client.shards.routing:MOVE_POLL_S REDIRECT_S_FIRST REDIRECT_S_MAX": (
+        "exchange.client.shards.delivery"
+    ),
+    "exchange.client.shards.routing:NO_PREVIEW PREVIEW_S": "exchange.client.shards.fan_out",
+    "exchange.client.shards.routing:has_moved": "exchange.client.shards.moved_symbols",
     "exchange.client.transport.caller:PAGE_SIZE": "exchange.client.calls.generic",
     "exchange.cluster.steering": "exchange.node.cluster.operator_actions",
     "exchange.config:MEMBER_RATE Positive": "exchange.config.node_config",
@@ -333,6 +342,15 @@ MOVED = {
     "exchange.services.marketdata.local_cache": "exchange.services.runtime.local_cache",
     "exchange.services.marketdata.starting": "exchange.services.runtime.starting",
     "exchange.services.runtime.host:LOCK_S": "exchange.services.runtime.directory_lock",
+    "exchange.services.surveillance.detection.monitor": (
+        "exchange.services.surveillance.monitoring.monitor"
+    ),
+    "exchange.services.surveillance.monitoring.monitor:ITEMS_MAX SWEEP_EVENTS TAPE_MAX": (
+        "exchange.services.surveillance.monitoring.memory"
+    ),
+    "exchange.services.surveillance.monitoring.monitor:MATCHED_NS TYPICAL_ORDERS": (
+        "exchange.services.surveillance.monitoring.tracker"
+    ),
     "exchange.services.web.binance.account:MyTrades my_trades": (
         "exchange.services.web.binance.history"
     ),

@@ -8,4 +8,5 @@
 
 Every projection is a function of the events alone (RULEBOOK R11.3) and lives on the event loop
 thread; at start it is loaded from the engine's views and from then on fed batch by batch.
+Imports go from `projections` to `market` and `members`, then `index`, `readers` and `refdata`.
 """

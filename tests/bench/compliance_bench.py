@@ -33,7 +33,7 @@ from exchange.services.audit.recorder import BLOCK_RECORDS
 from exchange.services.audit.schema import MIGRATIONS
 from exchange.services.audit.trail import TrailWriter
 from exchange.services.runtime.state.store import Store
-from exchange.services.surveillance.detection.monitor import Monitor
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
 from tests.real_flow import SIDES, TICK, recording

@@ -54,7 +54,7 @@ from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.files import open_store
 from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance import watcher
-from exchange.services.surveillance.detection.monitor import Monitor
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.recorder import ABC, order
 

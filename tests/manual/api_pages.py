@@ -11,7 +11,9 @@ from itertools import groupby
 from google.protobuf import descriptor_pb2
 
 from exchange.client import AsyncClient
-from exchange.client.shards.routing import ShardRouting
+from exchange.client.shards.delivery import ShardDelivery
+from exchange.client.shards.fan_out import FanOut
+from exchange.client.shards.orders import OrderRouting
 from exchange.client.transport.caller import Caller
 from exchange.codegen.__main__ import compile_descriptors
 from exchange.rpc.catalogue import rpc_named
@@ -22,8 +24,9 @@ from tests.tidy_source import ROOT
 PACKAGES = ("exchange.client", "exchange.sim", "exchange.backtest")
 MESSAGES, ENUMS, SERVICES, MEMBERS, NESTED, NESTED_ENUMS = 4, 5, 6, 2, 3, 4  # of descriptor.proto
 FIELD = descriptor_pb2.FieldDescriptorProto
+_ROUTING = ShardDelivery, OrderRouting, FanOut
 # Members of AsyncClient that lack an underscore only because other modules of the product use them.
-INTERNAL = {*vars(Caller), *vars(ShardRouting)} - {"close"}
+INTERNAL = {key for one in (Caller, *_ROUTING) for key in vars(one)} - {"close"}
 INTERNAL |= {"credit_funds", "open_shared", "outbox", "pinned", "transfer_call"}
 
 

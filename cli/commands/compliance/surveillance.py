@@ -24,8 +24,8 @@ from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
     from exchange.feeds.refdata.directory import Directory
-    from exchange.services.surveillance.detection.monitor import Monitor
     from exchange.services.surveillance.detection.state import Alert
+    from exchange.services.surveillance.monitoring.monitor import Monitor
 
 surveillance = noun("surveillance", "Market abuse alerts and their cases.")
 
@@ -266,8 +266,8 @@ def train(
 
 def _monitor(thresholds: Path | None, model: Path | None) -> Monitor:
     from exchange.files.documents import load
-    from exchange.services.surveillance.detection.monitor import Monitor
     from exchange.services.surveillance.detection.outliers import Model
+    from exchange.services.surveillance.monitoring.monitor import Monitor
     from exchange.services.surveillance.thresholds import Thresholds
 
     limits = load(thresholds, Thresholds) if thresholds else Thresholds()

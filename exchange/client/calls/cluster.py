@@ -14,7 +14,7 @@ import grpc
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.client.calls.generated import PlainCalls
 from exchange.client.errors import Fault, OutcomeUnknownError, read_fault
-from exchange.client.shards.routing import Call as Routed
+from exchange.client.shards.delivery import Call as Routed
 from exchange.client.transport.retry import Attempts, is_ambiguous
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.model.versions.rules_version import RULES_8

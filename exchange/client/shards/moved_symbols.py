@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport
@@ -15,6 +16,18 @@ def is_misrouted(result: CommandResult) -> bool:
         return result.fault.reason == WRONG_SHARD
     report = reports[0] if (reports := result.reports) else result.mass_cancel_report
     return report.reject_reason == api.REJECT_REASON_SYMBOL_MOVED
+
+
+def identity(order: api.Order) -> int:
+    """The order id that an order keeps across moves."""
+    return order.first_order_id or order.order_id
+
+
+def has_moved(answer: Any) -> bool:
+    """Whether an order command was rejected because its symbol moves or has moved."""
+    return (
+        bool(answer.reports) and answer.reports[0].reject_reason == api.REJECT_REASON_SYMBOL_MOVED
+    )
 
 
 def is_duplicate(reports: Sequence[ExecutionReport]) -> bool:
@@ -55,11 +68,9 @@ def newest_rows(orders: Sequence[api.Order]) -> list[api.Order]:
     def progress(order: api.Order) -> tuple[bool, int]:
         return order.ord_status != api.ORD_STATUS_CANCELED, order.transact_time.ToNanoseconds()
 
-    copies = (x for x in orders if (x.first_order_id or x.order_id) in moved)
-    newest = {x.first_order_id or x.order_id: x.order_id for x in sorted(copies, key=progress)}
-    return [
-        x for x in orders if newest.get(x.first_order_id or x.order_id, x.order_id) == x.order_id
-    ]
+    copies = (x for x in orders if identity(x) in moved)
+    newest = {identity(x): x.order_id for x in sorted(copies, key=progress)}
+    return [x for x in orders if newest.get(identity(x), x.order_id) == x.order_id]
 
 
 def _is_move(report: ExecutionReport, exec_type: int) -> bool:

@@ -17,7 +17,8 @@ from exchange.client.orders.commands import Command
 from exchange.client.orders.session import OrderSession
 from exchange.client.shards.calls import first_answer
 from exchange.client.shards.moved_symbols import is_duplicate
-from exchange.client.shards.routing import SYMBOL_MOVED, ShardRouting
+from exchange.client.shards.orders import SYMBOL_MOVED
+from exchange.client.shards.routing import ShardRouting
 from exchange.model.store.shards import STALE_DIRECTORY, WRONG_SHARD
 
 Results = list[pb.CommandResult]

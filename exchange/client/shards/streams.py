@@ -22,8 +22,9 @@ from exchange.client.errors import (
     UnavailableError,
 )
 from exchange.client.shards.arrivals import Arrivals, split_at_arrivals
+from exchange.client.shards.delivery import REDIRECT_S_MAX
 from exchange.client.shards.moved_symbols import without_moves
-from exchange.client.shards.routing import REDIRECT_S_MAX, ShardRouting
+from exchange.client.shards.routing import ShardRouting
 from exchange.client.transport.streams import messages_of
 from exchange.model.store.shards import STALE_DIRECTORY, WRONG_SHARD, id_base
 

@@ -10,8 +10,8 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime.history.files import overlapping, seq_of, time_of
 from exchange.services.surveillance.detection.insider import Inquiry
-from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.detection.state import Alert
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.watch_lists import inquiries
 
 if TYPE_CHECKING:

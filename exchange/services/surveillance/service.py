@@ -38,8 +38,8 @@ async def run(ctx: Context[Config]) -> None:
     """Detect and serve alerts. A configured database may be shared, so one copy writes."""
     from exchange.api.v1.surveillance_service_pb2 import DESCRIPTOR
     from exchange.files.documents import load
-    from exchange.services.surveillance.detection.monitor import Monitor
     from exchange.services.surveillance.detection.outliers import Model
+    from exchange.services.surveillance.monitoring.monitor import Monitor
     from exchange.services.surveillance.notifier import Notifier
     from exchange.services.surveillance.rewind import (
         cases_in_log,

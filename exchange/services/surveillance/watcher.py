@@ -33,8 +33,8 @@ from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.backtest import investigate
 from exchange.services.surveillance.cases import alert_message
-from exchange.services.surveillance.detection.monitor import Monitor
 from exchange.services.surveillance.detection.state import Alert
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.notifier import Notifier
 from exchange.services.surveillance.schema import ALERTS, INQUIRIES, save_checkpoint
 

@@ -32,7 +32,7 @@ from exchange.services.orders.schema import ALIASES, NAMES, ORDERS, REVISIONS, R
 from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
 from exchange.services.runtime.native import FOLD
-from exchange.services.surveillance.detection import monitor
+from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.bench.compliance_bench import recorded_batches
 from tests.exchange.feeds.random_market import random_batches
@@ -107,7 +107,7 @@ def watched(batches, limits, size):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_surveillance_has_the_same_alerts_and_state(seed, monkeypatch):
-    monkeypatch.setattr(monitor, "SWEEP_EVENTS", 3000)
+    monkeypatch.setattr(memory, "SWEEP_EVENTS", 3000)
     flows = every_command(seed), busy_market(seed)
     cases = [(flow, limits, 50) for flow in flows for limits in (Thresholds(), EAGER)]
     native = [watched(*case) for case in cases]

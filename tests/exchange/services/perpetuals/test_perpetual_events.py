@@ -20,7 +20,7 @@ from exchange.services.itch.feed import ItchFeed
 from exchange.services.itch.mold import split_messages
 from exchange.services.kafka.records import TOPICS
 from exchange.services.runtime.history.files import LocalFiles
-from exchange.services.surveillance.detection.monitor import Monitor
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.services.surveillance.watch_lists import inquiries
 from exchange.sim import Market

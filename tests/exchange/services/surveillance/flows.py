@@ -12,7 +12,7 @@ from exchange.model.command import UpdateAccount
 from exchange.model.enums import OptionType
 from exchange.model.market.instrument import OptionTerms
 from exchange.model.orders.identity import MAKE_INDEPENDENT
-from exchange.services.surveillance.detection.monitor import Monitor
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
 

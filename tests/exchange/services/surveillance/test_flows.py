@@ -10,9 +10,9 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.files.documents import load
 from exchange.services.surveillance import training
 from exchange.services.surveillance.cases import alert_message
-from exchange.services.surveillance.detection import monitor
 from exchange.services.surveillance.detection.insider import Inquiry
 from exchange.services.surveillance.detection.outliers import Model
+from exchange.services.surveillance.monitoring import monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.exchange.services.surveillance.flows import (
     ABUSE,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.services.surveillance.detection import monitor
+from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
 
@@ -26,8 +26,8 @@ def test_a_ring_is_found_in_either_direction(market, sides):
 
 
 def test_state_stays_bounded_however_many_owners_come(market, monkeypatch):
-    monkeypatch.setattr(monitor, "ITEMS_MAX", 60)
-    monkeypatch.setattr(monitor, "SWEEP_EVENTS", 1)
+    monkeypatch.setattr(memory, "ITEMS_MAX", 60)
+    monkeypatch.setattr(memory, "SWEEP_EVENTS", 1)
     for number in range(100):
         market.advance("1s")
         market.submit(f"m{number}", "ABC", "buy", 10, "100")

@@ -12,7 +12,7 @@ from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.api.v1.surveillance_service_pb2_grpc import SurveillanceServiceStub
 from exchange.services.runtime.history.archive import Archive
 from exchange.services.runtime.history.files import LocalFiles
-from exchange.services.surveillance.detection.monitor import Monitor
+from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.surveillance.agents import EPISODES, Episode, alerts, play, stage
