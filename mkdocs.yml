@@ -105,6 +105,7 @@ nav:
       - reference/python.md
       - reference/grpc.md
       - reference/rest-routes.md
+      - reference/records.md
       - reference/limits.md
       - reference/performance.md
       - reference/glossary.md

@@ -134,6 +134,7 @@ GROUPED = {
     ),
 }
 
+_NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
     "chaos.day.run:Obstacles": "chaos.day.waiting",
     "chaos.faults:BAD_CLOCKS BAD_DISKS CLOCK_S DOUBLES FAULTS KILLS LEASE_OVER_S LOST_COPIES": (
@@ -240,6 +241,7 @@ MOVED = {
     "exchange.engine.reference.settlement": "exchange.engine.reference.accounts.trade_booking",
     "exchange.engine.reference.terms_ladder": "exchange.engine.reference.orders.terms_validation",
     "exchange.fail_stop": "exchange.node.process.fail_stop",
+    "exchange.feeds.indices:NAMESPACE": f"{_NAMESPACES}:INDICES",
     "exchange.feeds.turns": "exchange.feeds.read_scheduler",
     "exchange.gateway.access": "exchange.rpc.access",
     "exchange.gateway.access.certificate_end": "exchange.rpc.access.certificate_expiry",
@@ -287,6 +289,17 @@ MOVED = {
     "exchange.kept_memory": "exchange.node.process.allocator",
     "exchange.ledger.told_trades": "exchange.ledger.reported_trades",
     "exchange.market.late_fold": "exchange.node.market.deferred_feeds",
+    "exchange.model.former_terms:NAMESPACE": f"{_NAMESPACES}:FORMER_TERMS",
+    "exchange.model.identity:SESSION_SCOPES": _NAMESPACES,
+    "exchange.model.payments:ASSETS": _NAMESPACES,
+    "exchange.model.shard_moves:DRIFT INBOX MOVES OUTBOX PROBLEMS RECEIVED REPAIRED SENT STEPS": (
+        _NAMESPACES
+    ),
+    "exchange.model.shard_transfer:PARCELS": _NAMESPACES,
+    "exchange.model.shards:COMPARED CONTROLS COPIED MAP PARTIES SELF SHARED_NAMESPACES": (
+        _NAMESPACES
+    ),
+    "exchange.model.shards:SUB_ACCOUNTS SYMBOLS": _NAMESPACES,
     "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node SWITCH_INTERVAL_S": (
         "exchange.node.composition"
     ),
@@ -294,6 +307,8 @@ MOVED = {
     "exchange.node_facts": "exchange.node.data.node_identity",
     "exchange.open_data": "exchange.node.data.open_data",
     "exchange.retention": "exchange.node.data.retention",
+    "exchange.rpc.access.identities:APPROVALS CONSUMERS INVITATIONS POLICIES REBUILDS": _NAMESPACES,
+    "exchange.rpc.access.sub_accounts:INHERITED": _NAMESPACES,
     "exchange.schedule.judgement": "exchange.schedule.validation",
     "exchange.services.algos.venues.connector:ANSWER_S": "exchange.services.runtime.outside_venue",
     "exchange.services.audit.durable:new_file": "storage.durable",
@@ -307,6 +322,7 @@ MOVED = {
         "exchange.services.clearing.assets.option_adjustments"
     ),
     "exchange.services.clearing.notices:TIMEOUT_S": "exchange.services.runtime.mail",
+    "exchange.services.clearing.requests:NAMESPACE": f"{_NAMESPACES}:CLEARING_REQUESTS",
     "exchange.services.clearing.risk.mark_supply": "exchange.services.clearing.mark_supply",
     "exchange.services.clearing.settlement.iso20022:instruction": (
         "exchange.services.clearing.settlement.instructions"

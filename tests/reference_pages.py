@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 import json
 import typing
+from itertools import pairwise
 
 import click
 import msgspec
 
 from cli import exchange, exctl
 from exchange.config import NodeConfig
+from exchange.model.store import namespaces
 from exchange.model.venue.editions import DEFAULTS, EDITIONS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
@@ -112,9 +115,57 @@ def configuration_page():
     return "\n".join(lines) + "\n"
 
 
+def _namespace_notes():
+    """The docstring below each row of the registry, by namespace."""
+    body = ast.parse(inspect.getsource(namespaces)).body
+    return {
+        getattr(namespaces, row.targets[0].id): " ".join(note.value.value.split())
+        for row, note in pairwise(body)
+        if isinstance(row, ast.Assign) and isinstance(note, ast.Expr)
+    }
+
+
+def records_page():
+    notes = _namespace_notes()
+    on_a_full_disk = {
+        namespaces.FULL_PUT: "write",
+        namespaces.FULL_STOP: "write that serves a stop",
+        namespaces.FULL_DELETE: "delete",
+    }
+    head = "Namespace,Owner,Version,Mirrored,Passes a full disk,Backup cut,If unreadable,Notes"
+    rows = [
+        [
+            f"`{name}`",
+            row.owner,
+            str(row.version),
+            "yes" * (namespaces.MIRRORED in row.traits),
+            ", ".join(text for trait, text in on_a_full_disk.items() if trait in row.traits),
+            "yes" * (namespaces.IN_CUT in row.traits),
+            row.if_unreadable.value,
+            notes.get(name, ""),
+        ]
+        for name, row in sorted(namespaces.REGISTRY.items())
+    ]
+    lines = [
+        "# Replicated records",
+        "",
+        "Generated from `exchange/model/store/namespaces.py` by `make docs`. `exctl record` reads",
+        "and writes records. Other namespaces are free for your own use: they stay on the home",
+        "shard, and do not pass a full disk.",
+        "",
+        "See [the mirror](../venue/shards.md#the-mirror),",
+        "[a full disk](../venue/operations.md#a-full-disk), [backups](../venue/backup.md) and",
+        "[records that cannot be read](../internals/formats.md#records-that-cannot-be-read).",
+        "",
+        *(f"| {' | '.join(cells)} |" for cells in (head.split(","), ["---"] * 8, *rows)),
+    ]
+    return "\n".join(lines) + "\n"
+
+
 PAGES = {
     "reference/cli.md": cli_page,
     "reference/configuration.md": configuration_page,
+    "reference/records.md": records_page,
     "reference/python.md": python_page,
     "reference/grpc.md": grpc_page,
     "reference/rest-routes.md": rest_page,

@@ -34,6 +34,7 @@ from chaos.clients.follower import Follower
 from chaos.clients.load import SYMBOLS, Trader, open_market
 from chaos.rig.process import SERVE, NodeDied, NodeProcess
 from exchange.client import AsyncClient, ClientError
+from exchange.model.store.namespaces import CONSUMERS
 
 MOMENTS = ("serving", "serving", "serving", "snapshot", "starting")
 FULL_REPLAY_ROUNDS = 20
@@ -49,8 +50,6 @@ SESSION_RATE, SINGLE_RATE = 500.0, 80.0
 FOLLOWED = ("s1", "u1")
 """Members whose executions a subscriber follows through all kills."""
 
-CONSUMERS = "runtime.consumer"
-"""The record namespace in which a client tells retention how far it has read."""
 
 CLIENT_S = 60.0
 EXECUTIONS_S = 10.0

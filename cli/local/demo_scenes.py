@@ -12,10 +12,10 @@ from cli.local.demo_perpetual import list_perpetual
 from cli.local.demo_venue import ROBOT_FUNDS, TAKERS, fund
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import rules_of
+from exchange.model.store.namespaces import STAGED
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.catalogue import request_for
 
-STAGED = "venue.demo"
 CHECK_S, ALERT_S = 5.0, 120.0
 SUSPECT, BROKER = "fund4", "broker"
 PARENTS = (

@@ -13,6 +13,7 @@ import click
 
 from cli.framework.strategies import Refusal, refusing_bad_input
 from exchange.errors import OperatorFault
+from exchange.model.store.namespaces import SETTINGS
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
@@ -59,7 +60,7 @@ class PaperVenue:
         """List the instruments. The first start adds the traders and their funds."""
         from exchange.backtest.live.paper import list_contracts
         from exchange.client import AsyncClient
-        from exchange.model.venue.venue_settings import BINANCE_STRICT, SETTINGS
+        from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         (data / MARK_FILE).touch()
         funds = {one.base_asset: COINS for one in self._listings if one.base_asset}

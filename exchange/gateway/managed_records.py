@@ -9,8 +9,8 @@ from typing import Protocol, TypeVar
 
 import msgspec
 
+from exchange.model.store.namespaces import SHARED_NAMESPACES
 from exchange.model.store.record_store import DeleteRecord, PutRecord
-from exchange.model.store.shards import SHARED_NAMESPACES
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core

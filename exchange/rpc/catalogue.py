@@ -13,7 +13,7 @@ from google.protobuf.message_factory import GetMessageClass
 from exchange.api.v1 import options_pb2
 from exchange.api.v1.index import HOST_OF, MODULE_OF, SERVICE_OF
 from exchange.api.v1.options_pb2 import Rules
-from exchange.model.store.shards import SHARED_NAMESPACES, SYMBOLS
+from exchange.model.store.namespaces import SHARED_NAMESPACES, SYMBOLS
 
 
 class Rpc:

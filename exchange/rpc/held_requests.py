@@ -19,7 +19,8 @@ from msgspec.structs import replace
 
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
-from exchange.rpc.access.identities import APPROVALS, POLICIES, Identities, hash_secret
+from exchange.model.store.namespaces import APPROVALS, POLICIES
+from exchange.rpc.access.identities import Identities, hash_secret
 from exchange.rpc.access.permissions import SERVICE
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.call import Call, Handler

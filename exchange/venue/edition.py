@@ -6,8 +6,9 @@ import json
 from functools import partial
 
 from exchange.client import AsyncClient
+from exchange.model.store.namespaces import SETTINGS
 from exchange.model.venue.editions import DEFAULTS, Value, default_of, parse_edition
-from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, EDITION, SETTINGS
+from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, EDITION
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.document import Venue
 from exchange.venue.fields import FieldError, Values

@@ -17,12 +17,12 @@ import msgspec
 from exchange.client import AsyncClient, decimal_of
 from exchange.client import messages as pb
 from exchange.feeds.refdata.records import decode_record
-from exchange.model.market import former_terms
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_decimal
+from exchange.model.store.namespaces import FORMER_TERMS
+from exchange.model.store.namespaces import LISTINGS as NAMESPACE
 from exchange.venue.fields import FieldError, Scale, Values, dump
 
-NAMESPACE = "venue.listing"
 PRICE, VOLUME = "reference_price", "average_daily_volume"
 ADJUSTED = ("contract_multiplier", "option.strike_price", "option.underlying")
 KEYS = (PRICE, *ADJUSTED, VOLUME, "status")
@@ -107,7 +107,7 @@ class ListingValues:
         for row in await self._client.list_records(NAMESPACE):
             self._records[row.key] = decode_record(NAMESPACE, row.key, row.value, Record)
         for shard in (await self._client.shard_clients()).values():
-            for row in await shard.list_records(former_terms.NAMESPACE):
+            for row in await shard.list_records(FORMER_TERMS):
                 former = decode_record(row.namespace, row.key, row.value, Instrument)
                 self._former_symbols.add(former.symbol)
 

@@ -11,12 +11,12 @@ from exchange.client import messages as pb
 from exchange.model.market.instrument import CURRENCY_PATTERN, NAME_PATTERN
 from exchange.model.notation.identifiers import is_lei
 from exchange.model.notation.spelling import suggestion
+from exchange.model.store.namespaces import FUNDING
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS
 from exchange.rpc.translate.risk import account_limits_of, member_limits_of
 from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
 from exchange.venue.fields import FieldError, Values, dump, keys_of, units
-from exchange.venue.state import FUNDING
 
 ACTIVE = "STANDING_ACTIVE"
 RESUMED = "opening balances that an earlier attempt or its approval booked are not booked again"

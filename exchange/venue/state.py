@@ -16,8 +16,9 @@ from exchange.client import messages as pb
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.market.dark import default_dark_rules
 from exchange.model.market.trading_rules import ScheduleStep, default_rules
+from exchange.model.store.namespaces import FUNDING, SETTINGS
 from exchange.model.venue.editions import Value, default_of, implied_edition, parse_edition
-from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, SETTINGS
+from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
 from exchange.model.versions.stored_format import decode_stored
 from exchange.schedule.document import document_of
@@ -35,9 +36,6 @@ NEWER_FEES = {
     "round_to_minor_unit": False,
 }
 """The fee keys of rules version 10, with their defaults."""
-FUNDING = "venue.funding"
-"""Namespace of the records of opening balances, keyed MEMBER/ACCOUNT/deposits/ASSET or
-MEMBER/ACCOUNT/positions/SYMBOL. The value is the amount, or empty while it is being booked."""
 
 
 def _defaults() -> tuple[pb.TradingRules, pb.DarkRules]:

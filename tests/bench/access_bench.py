@@ -11,8 +11,9 @@ import msgspec
 
 from exchange.client import AuthenticationError
 from exchange.feeds.refdata.records import Record, Records
+from exchange.model.store.namespaces import KEYS, USERS
 from exchange.rpc.access.auth import TokenAuthenticator
-from exchange.rpc.access.identities import KEYS, USERS, Credential, User, hash_secret
+from exchange.rpc.access.identities import Credential, User, hash_secret
 from exchange.rpc.access.key_auth import KeyAuthenticator
 from exchange.rpc.access.permissions import Permission, require
 from tests.exchange.services.fix.rig import Trader

@@ -12,8 +12,7 @@ from pathlib import Path
 
 from cli.local.local_exchange import running
 from exchange.client import AsyncClient, instrument, new_order
-from exchange.model.store.shard_moves import STEPS
-from exchange.model.store.shards import SYMBOLS
+from exchange.model.store.namespaces import STEPS, SYMBOLS
 from tests.bench.figures import Report
 from tests.bench.shard_bench import run_exchange, venue_cpu_s
 

@@ -15,7 +15,7 @@ from exchange.api.v1.party_service_pb2 import (
 )
 from exchange.client import Terms
 from exchange.model.enums import OrderFlag
-from exchange.services.clearing.requests import NAMESPACE
+from exchange.model.store.namespaces import CLEARING_REQUESTS as NAMESPACE
 from exchange.services.runtime.peers.parties import load_parties
 from tests.conformance.judges import public_data
 from tests.conformance.postgres import postgres

@@ -19,8 +19,9 @@ from exchange.engine.build import AUTO, build_engine
 from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.money.risk_event import CashAdjusted
-from exchange.model.store.shard_moves import MOVES, OUTBOX, RECEIVED, RUNNING, Move, Total
-from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR
+from exchange.model.store.namespaces import MOVES, OUTBOX, PARCELS, RECEIVED
+from exchange.model.store.shard_moves import RUNNING, Move, Total
+from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import CASH_DECIMALS
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.cut import Timeline, consistent_cut

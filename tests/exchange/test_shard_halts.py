@@ -8,7 +8,7 @@ from exchange.client import RefusedError, new_order
 from exchange.client.calls import symbol_move
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
-from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.namespaces import PARCELS
 from tests.shard_rig import sharded
 
 pytestmark = pytest.mark.slow

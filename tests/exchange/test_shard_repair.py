@@ -11,7 +11,7 @@ import pytest
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_CASH
 from exchange.client.messages import AccountLimits
 from exchange.model.enums import Phase
-from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.namespaces import PARCELS
 from exchange.services.shards import repair
 from tests.cli.conftest import Exctl
 from tests.exchange.test_shard_transfers import UP, assert_book_is_on, cash, courier, fill_book

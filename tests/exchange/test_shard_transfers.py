@@ -20,7 +20,7 @@ from exchange.client.messages import AccountLimits
 from exchange.client.transport.caller import Caller
 from exchange.config.node_config import LimitsConfig
 from exchange.model.reject import RejectReason
-from exchange.model.store.shard_transfer import PARCELS
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.shards import shard_number
 from exchange.services.shards.courier import run_courier
 from tests.shard_rig import sharded

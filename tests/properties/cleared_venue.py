@@ -22,13 +22,15 @@ from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.market.instrument import mask_of
 from exchange.model.money.transfer import OUTSIDE, Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.reject import RejectReason
+from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.versions.rules_version import ActivateRules
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing import requests
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.tables import MIGRATIONS
-from exchange.services.clearing.fold import RULES_NAMESPACE, fold
+from exchange.services.clearing.fold import fold
 
 
 @cache
@@ -97,7 +99,7 @@ class ClearedVenue:
 
     def _log(self, request):
         name, value = request.DESCRIPTOR.name, request.SerializeToString()
-        self.must(PutRecord(ANY_VERSION, requests.NAMESPACE, name, value, *self.by()))
+        self.must(PutRecord(ANY_VERSION, CLEARING_REQUESTS, name, value, *self.by()))
 
     def _drain(self):
         while effects := self.books.effects:

@@ -10,7 +10,8 @@ import pytest
 from exchange.config.node_config import RetentionConfig
 from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Record, Records
-from exchange.model.store.histories import NAMESPACE, Fork
+from exchange.model.store.histories import Fork
+from exchange.model.store.namespaces import HISTORIES as NAMESPACE
 from exchange.node.data.retention import held_for_consumers
 from storage.archive import archive_log, archived, expire
 from storage.data_directory import DataDirectory

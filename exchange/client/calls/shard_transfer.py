@@ -20,7 +20,8 @@ from exchange.client.errors import (
     RefusedError,
 )
 from exchange.client.orders.commands import new_id
-from exchange.model.store.shard_moves import FAILED, OUTBOX, RUNNING
+from exchange.model.store.namespaces import OUTBOX
+from exchange.model.store.shard_moves import FAILED, RUNNING
 
 POLL_S = 0.05
 

@@ -31,9 +31,9 @@ from exchange.client.errors import (
 )
 from exchange.client.orders.commands import new_id
 from exchange.model.store import shard_moves as model
+from exchange.model.store.namespaces import CONTROLS, MOVES, PARCELS, STEPS, SYMBOLS
 from exchange.model.store.shard_moves import Move, Step
-from exchange.model.store.shard_transfer import PARCELS
-from exchange.model.store.shards import CONTROLS, HALTS, SYMBOLS, Control, Placement
+from exchange.model.store.shards import HALTS, Control, Placement
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
@@ -45,14 +45,14 @@ AT_ONCE = 48
 async def finish_move(client: Client, symbol: str) -> None:
     """Complete or roll back a symbol's move. Raises ClientError if a shard is unreachable."""
     home = await client.shard((await client.shards())[0].name)
-    while record := await home.get_record(model.MOVES, symbol):
+    while record := await home.get_record(MOVES, symbol):
         move = _decoded(record, Move)
         if move.state != model.RUNNING:
             return
         shards = await client.shard(move.from_shard), await client.shard(move.to_shard)
         try:
             if ended := await _Mover(symbol, move, home, *shards).advance():
-                await _put(home, model.MOVES, symbol, ended, record.version)
+                await _put(home, MOVES, symbol, ended, record.version)
         except RefusedError as error:
             if error.reason != "VERSION_MISMATCH":  # else another caller took that step
                 raise
@@ -92,7 +92,7 @@ class _Mover:
         return replace(self._move, state=state, problem=arrived.problem)
 
     async def _step_on(self, shard: Client) -> tuple[Step, int]:
-        step, version = await _get(shard, model.STEPS, self._symbol, Step)
+        step, version = await _get(shard, STEPS, self._symbol, Step)
         if step and step.number > self._move.number:  # superseded: storing this result will fail
             return Step(step.number, model.REFUSED, "a later move has begun"), version
         return step if step and step.number == self._move.number else Step(), version
@@ -143,7 +143,7 @@ class _Mover:
     async def _refuse(self, shard: Client, version: int, problem: str) -> None:
         """Record the step as refused; compare-and-set then stops any caller from running it."""
         step = Step(self._move.number, model.REFUSED, problem, version)
-        await _put(shard, model.STEPS, self._symbol, step, version)
+        await _put(shard, STEPS, self._symbol, step, version)
 
     async def _copy(self) -> None:
         """Copy the exported state to the target. The import rejects an incomplete copy."""

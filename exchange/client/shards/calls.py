@@ -13,7 +13,8 @@ from exchange.api.v1.record_service_pb2 import GetRecordRequest
 from exchange.client.errors import ClientError, Fault, NotFoundError, RefusedError
 from exchange.client.transport.caller import Caller
 from exchange.client.transport.endpoints import parse_endpoints
-from exchange.model.store.shards import HOME_KEY, PINNED, ROWS_MAX, SELF
+from exchange.model.store.namespaces import SELF
+from exchange.model.store.shards import HOME_KEY, PINNED, ROWS_MAX
 
 T = TypeVar("T")
 

@@ -13,11 +13,11 @@ from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.market.corporate_action import InstrumentSplit
+from exchange.model.store.namespaces import ADJUSTMENTS as NAMESPACE
 from exchange.model.store.record_store import RecordChanged
 
 log = logging.getLogger("lockstep.marketdata")
 
-NAMESPACE = "marketdata.adjustment"
 ADJUSTING = kinds_of(InstrumentSplit, RecordChanged)
 
 _Positive = Annotated[int, msgspec.Meta(gt=0)]

@@ -11,8 +11,6 @@ from msgspec.structs import replace
 
 from exchange.feeds.market.adjustments import Adjustment
 
-NAMESPACE = "marketdata.index"
-
 Marks = Callable[[int], Decimal]
 """The displayed price of an instrument id."""
 

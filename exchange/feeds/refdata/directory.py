@@ -33,10 +33,10 @@ from exchange.model.money.risk_event import (
     MemberLimitsChanged,
     RestrictionChanged,
 )
+from exchange.model.store.namespaces import POLICIES, SELF, SHARED_NAMESPACES
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shards import SELF, SHARED_NAMESPACES
 from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, implied_edition
-from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RulesActivated
 
 _RISK_SETTINGS = (

@@ -7,8 +7,8 @@ from bisect import bisect_right, insort
 from operator import itemgetter
 
 from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_record
-from exchange.model.market.former_terms import NAMESPACE
 from exchange.model.market.instrument import Instrument
+from exchange.model.store.namespaces import FORMER_TERMS as NAMESPACE
 
 _until = itemgetter(0)
 

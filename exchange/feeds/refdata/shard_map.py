@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 from exchange.errors import WrongShard
 from exchange.feeds.refdata.records import Records
-from exchange.model.store.shard_moves import PROBLEMS, Problem, alarm_text
-from exchange.model.store.shards import MAP, SELF, SELF_KEY, SYMBOLS, Placement, ShardEntry
+from exchange.model.store.namespaces import MAP, PROBLEMS, SELF, SYMBOLS
+from exchange.model.store.shard_moves import Problem, alarm_text
+from exchange.model.store.shards import SELF_KEY, Placement, ShardEntry
 
 MEMBER, ACCOUNT, RISK = "member", "account", "risk"
 CHANGES_MAX = 20_000

@@ -14,9 +14,10 @@ from itertools import takewhile
 
 from exchange.errors import ClientFault
 from exchange.feeds.readers.soupbintcp import Login
+from exchange.model.store.namespaces import KEYS
 from exchange.rpc.access.auth import PEER_KEY, AuthContext
 from exchange.rpc.access.credentials import Credentials
-from exchange.rpc.access.identities import KEY_PREFIX, KEYS, invalid_token
+from exchange.rpc.access.identities import KEY_PREFIX, invalid_token
 from exchange.rpc.access.principal import Principal
 
 USERNAME_CHARS, PASSWORD_CHARS = 6, 10

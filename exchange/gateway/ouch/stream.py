@@ -18,12 +18,12 @@ from exchange.feeds.readers.soupbintcp import Login
 from exchange.gateway.ouch.messages import START_OF_DAY, system_event
 from exchange.gateway.ouch.reports import Reports
 from exchange.gateway.ouch.tokens import Adopted, Adoption
+from exchange.model.store.namespaces import OUCH_SESSIONS as NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused
 
-NAMESPACE = "ouch.session"
 CHECKPOINT_MESSAGES = 10_000
 CHECKPOINT_EVENTS = 100_000
 CHECKPOINT_ENTRIES = 2_000

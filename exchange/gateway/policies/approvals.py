@@ -15,8 +15,9 @@ from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.policies.approval_sentences import sentence
+from exchange.model.store.namespaces import APPROVALS, POLICIES
 from exchange.model.store.shards import MIRROR
-from exchange.rpc.access.identities import APPROVALS, POLICIES, Identities
+from exchange.rpc.access.identities import Identities
 from exchange.rpc.access.permissions import STAFF_ROLES, Permission, allows, denied, require
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe, rpc_named

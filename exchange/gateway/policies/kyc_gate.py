@@ -17,11 +17,10 @@ from exchange.gateway.managed_records import write_record
 from exchange.gateway.policies.new_accounts import is_cash_only, set_cash_only
 from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
-from exchange.rpc.access.identities import POLICIES
+from exchange.model.store.namespaces import GATES, POLICIES
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     BLOCKING,
-    GATES,
     POLICY_KEY,
     SUSPENDED,
     Gate,

@@ -10,11 +10,11 @@ from exchange.gateway.managed_records import write_record
 from exchange.model.command import UpdateAccount
 from exchange.model.market.instrument import Account
 from exchange.model.orders.identity import MAKE_INDEPENDENT
+from exchange.model.store.namespaces import POLICIES
 from exchange.model.venue.editions import default_of
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.model.wire.codec import encode_command
-from exchange.rpc.access.identities import POLICIES
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused

@@ -25,16 +25,14 @@ from exchange.feeds.refdata.shard_map import ShardMap
 from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.reject import RejectReason
 from exchange.model.store import histories
+from exchange.model.store.namespaces import COMPARED, CONTROLS, SELF
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.store.shards import (
     ALREADY_SO,
-    COMPARED,
-    CONTROLS,
     HALTED_KEY,
     HALTS,
     MIRROR,
     PINNED,
-    SELF,
     STALE_DIRECTORY,
     Control,
 )

@@ -14,8 +14,9 @@ from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest
 from exchange.errors import ClientFault
 from exchange.gateway.managed_records import write_record
 from exchange.model.enums import KillScope, Standing
-from exchange.rpc.access.kyc_status import GATES, SUSPENDED, Gate, find_account
-from exchange.rpc.access.sub_accounts import INHERITED, main_account, sub_accounts
+from exchange.model.store.namespaces import GATES, INHERITED
+from exchange.rpc.access.kyc_status import SUSPENDED, Gate, find_account
+from exchange.rpc.access.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.ports import Core
 

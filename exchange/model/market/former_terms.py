@@ -11,8 +11,6 @@ from operator import attrgetter
 
 from exchange.model.market.instrument import Instrument
 
-NAMESPACE = "instrument.former"
-
 _meaning = attrgetter(
     *("symbol", "isin", "mic", "asset_class", "currency", "base_asset", "qty_decimals"),
     *("price_decimals", "price_offset", "contract_multiplier", "expiry_ts_ns", "option", "bond"),

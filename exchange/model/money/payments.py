@@ -12,9 +12,6 @@ FUNDING_OPERATOR: Final = "funding service"
 DEPOSIT, WITHDRAWAL, REFUND = "deposit", "withdrawal", "refund"
 """The reason of such an event is one of these words and the payment's id."""
 
-ASSETS: Final = "funding.asset"
-"""The namespace of the records with each asset's terms."""
-
 
 class AssetTerms(msgspec.Struct, frozen=True):
     """The API's FundingAsset, with amounts in cash units."""

@@ -23,8 +23,6 @@ MAKE_SHARED: Final = 2
 REUSE_ID: Final = 1 << 15
 """In a new order's flags: it may take over a spent id (R10.5). The order does not keep the bit."""
 
-SESSION_SCOPES: Final = "fix.scope"
-"""The records that list each member's session scopes, under the keys MEMBER_ID/SCOPE."""
 
 _SESSION: Final = 1 << 31
 _MASK: Final = (1 << 64) - 1

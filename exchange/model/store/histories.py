@@ -11,10 +11,8 @@ from typing import Final, Protocol
 
 import msgspec
 
+from exchange.model.store.namespaces import HISTORIES as NAMESPACE
 from exchange.model.versions.stored_format import decode_stored
-
-NAMESPACE: Final = "history"
-"""The engine writes each `Fork` there as JSON, under its `first_seq` in 20 digits."""
 
 BASE_SINCE_NS: Final = 1_767_225_600_000_000_000
 """2026-01-01, from which the first number of a new history grows with log time."""

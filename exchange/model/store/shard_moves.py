@@ -9,26 +9,6 @@ import msgspec
 from exchange.model.notation.decimals import decimal_text, parse_units
 from exchange.model.units import CASH_DECIMALS
 
-OUTBOX = "shard.outbox"
-"""On the debited shard: a Debit under `MEMBER/ACCOUNT/VERSION`, until its credit is confirmed."""
-INBOX = "shard.inbox"
-"""On the credited shard: the version of the last Debit credited, under `SHARD/MEMBER/ACCOUNT`."""
-SENT, RECEIVED = "shard.sent", "shard.received"
-"""A Total under `SHARD/MEMBER/ACCOUNT/ASSET`, where SHARD is the other one. From rules version 10.
-
-RECEIVED takes the place of INBOX. After a fork, the difference of the two is what was lost.
-"""
-DRIFT = "shard.drift"
-"""On the home shard: the Drift of a move, under `SYMBOL/NUMBER/MEMBER/ACCOUNT/ASSET`."""
-REPAIRED = "shard.repaired"
-"""The base units that a shard has added to a position, under `SYMBOL/NUMBER/MEMBER/ACCOUNT`."""
-PROBLEMS = "shard.problem"
-"""On the home shard: a Problem that the `shards` service cannot repair by itself."""
-MOVES = "shard.move"
-"""On the home shard: the last Move of each symbol."""
-STEPS = "shard.step"
-"""On both shards of a move: the last Step of each symbol there."""
-
 RUNNING, DONE, FAILED = "running", "done", "failed"
 EXPORTED, IMPORTED, REFUSED = "exported", "imported", "refused"
 

@@ -19,8 +19,6 @@ SESSION_BITS: Final = 26
 SHARDS_MAX: Final = 32
 """With this many, every id stays below 2**53."""
 
-PARCELS: Final = "shard.parcel"
-"""The namespace of the records that hold a symbol in transit, under the keys `PARCEL/NUMBER`."""
 MOVED_ORDERS_MAX: Final = 500_000
 MOVED_IDS_MAX: Final = 500_000
 """Retired client order ids that move with a symbol; beyond it the older ones stay behind."""

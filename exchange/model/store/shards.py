@@ -5,36 +5,16 @@ from __future__ import annotations
 import msgspec
 
 from exchange.model.store.shard_transfer import ID_BITS
-from exchange.model.venue.venue_settings import POLICIES
 
 ENDPOINTS_MAX = 16
 ROWS_MAX = 200
 """Rows in one request of ShardService."""
 
-MAP, SYMBOLS, SELF = "shard.map", "shard.symbol", "shard.self"
-COPIED, CONTROLS = "shard.copied", "shard.control"
 HALTS = "halt/"
 """In CONTROLS: with an asset class, or 0 for the market, the key of its last halt or resume."""
 SELF_KEY, HOME_KEY = "name", "home"
 HALTED_KEY = "halted"
 """In SELF: the time of the last halted start, in nanoseconds. No older resume is replayed."""
-COMPARED = "shard.compared"
-"""On the home shard, by shard: the newest fork of home since which their accounts were compared."""
-PARTIES = "parties"
-"""Says whether the identity service holds party data. The data itself is not in the log."""
-SUB_ACCOUNTS = "auth.sub_accounts"
-SHARED_NAMESPACES = (
-    MAP,
-    SYMBOLS,
-    "auth.user",
-    SUB_ACCOUNTS,
-    "auth.key",
-    "auth.session",
-    POLICIES,
-    "kyc.status",
-    PARTIES,
-)
-"""Copied from the home shard to all others."""
 
 ROUTING_KEY = "lockstep-shards"
 """gRPC metadata: the number of shards that a routing client knows, or PINNED, or MIRROR."""

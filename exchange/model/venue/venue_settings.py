@@ -1,12 +1,10 @@
-"""Names of the records that a venue file writes and that services read. Values are JSON."""
+"""Keys of the records that a venue file writes and that services read. Values are JSON."""
 
 from __future__ import annotations
 
 from typing import Final
 
-SETTINGS: Final = "venue.settings"
-POLICIES: Final = "auth.policy"
-"""Unlike `SETTINGS`, these are copied to every shard, and admins change them only by their RPCs."""
+from exchange.model.store.namespaces import POLICIES, SETTINGS
 
 BINANCE_STRICT: Final = "binance_strict"
 """true: the Binance dialect also follows Binance where earlier releases differed."""

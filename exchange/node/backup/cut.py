@@ -15,10 +15,22 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AccountChanged
 from exchange.model.store import shard_moves as model
+from exchange.model.store.namespaces import (
+    IN_CUT,
+    INBOX,
+    MAP,
+    MOVES,
+    OUTBOX,
+    PARCELS,
+    RECEIVED,
+    SELF,
+    STEPS,
+    SYMBOLS,
+    with_trait,
+)
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_moves import Debit, Move, Step, Total
-from exchange.model.store.shard_transfer import PARCELS
-from exchange.model.store.shards import HOME_KEY, MAP, SELF, SELF_KEY, SYMBOLS, Placement
+from exchange.model.store.shards import HOME_KEY, SELF_KEY, Placement
 from exchange.model.versions.stored_format import decode_stored
 from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
 from exchange.node.backup.restore import earliest_index
@@ -28,10 +40,7 @@ T = TypeVar("T")
 _ACCOUNTS: Final = "accounts"
 """Stands for a namespace, with a key for each account id."""
 
-_NAMESPACES: Final = (
-    *(model.INBOX, model.RECEIVED, model.OUTBOX, model.MOVES, model.STEPS),
-    *(PARCELS, SYMBOLS, MAP, SELF),
-)
+_NAMESPACES: Final = with_trait(IN_CUT)
 _KINDS: Final = kinds_of(RecordChanged, AccountChanged)
 
 
@@ -124,14 +133,14 @@ class _Causes:
     def exist(self, name: str, change: _Change) -> bool:
         """Whether the other shards hold what led to a change on this one."""
         namespace, key, new = change.namespace, change.key, change.new
-        if namespace == model.OUTBOX and new is None and change.old:
+        if namespace == OUTBOX and new is None and change.old:
             return self._is_credited(name, key, _decoded(change.old, Debit))
         if namespace == PARCELS:
             return self._has_parcel(key.partition("/")[0], but=name if new is None else "")
         if new is None:
             return True
-        if namespace in {model.INBOX, model.RECEIVED}:
-            seq = _decoded(new, int) if namespace == model.INBOX else _decoded(new, Total).seq
+        if namespace in {INBOX, RECEIVED}:
+            seq = _decoded(new, int) if namespace == INBOX else _decoded(new, Total).seq
             return seq <= self._shards[key.partition("/")[0]].seq
         if namespace == _ACCOUNTS:
             return key in self._home.records[_ACCOUNTS]
@@ -140,13 +149,13 @@ class _Causes:
     def _is_credited(self, source: str, key: str, debit: Debit) -> bool:
         account, _, version = key.rpartition("/")
         target = self._shards[debit.to_shard]
-        total = target.get(model.RECEIVED, f"{source}/{account}/{debit.asset}", Total) or Total()
-        mark = target.get(model.INBOX, f"{source}/{account}", int) or 0
+        total = target.get(RECEIVED, f"{source}/{account}/{debit.asset}", Total) or Total()
+        mark = target.get(INBOX, f"{source}/{account}", int) or 0
         return debit.is_repair or int(version) <= max(mark, total.seq)
 
     def _of_symbol(self, name: str, namespace: str, symbol: str, value: bytes) -> bool:
-        move = self._home.get(model.MOVES, symbol, Move)
-        if namespace == model.STEPS:
+        move = self._home.get(MOVES, symbol, Move)
+        if namespace == STEPS:
             step = _decoded(value, Step)
             if move is None or move.number != step.number:
                 return move is not None and move.number > step.number
@@ -154,7 +163,7 @@ class _Causes:
                 return self._step(move.from_shard, symbol).number >= step.number
             is_return = step.state == model.IMPORTED
             return not is_return or self._step(move.to_shard, symbol).number >= step.number
-        if namespace == model.MOVES:
+        if namespace == MOVES:
             return self._has_ended(symbol, _decoded(value, Move))
         if namespace != SYMBOLS:
             return True
@@ -177,12 +186,12 @@ class _Causes:
         return any(
             model.parcel_of(symbol, number) == parcel and self._step(name, symbol).number >= number
             for name, shard in self._shards.items()
-            for symbol in shard.records[model.STEPS]
+            for symbol in shard.records[STEPS]
             if name != but
         )
 
     def _step(self, name: str, symbol: str) -> Step:
-        return self._shards[name].get(model.STEPS, symbol, Step) or Step()
+        return self._shards[name].get(STEPS, symbol, Step) or Step()
 
 
 def _row_of(event: object) -> tuple[str, str, bytes | None] | None:

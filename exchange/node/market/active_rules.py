@@ -8,8 +8,9 @@ import msgspec
 
 from exchange.errors import ClientFault
 from exchange.model.command import Command, CommandKind
+from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import PutRecord
-from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10, ActivateRules
 from exchange.model.wire.codec import command_kinds, extended_kinds
 from exchange.rpc.translate.newer_rules import refuse_newer_kind

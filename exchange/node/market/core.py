@@ -39,8 +39,9 @@ from exchange.model.command import LOWERS_RISK, Command, EpochStarted, Halt
 from exchange.model.event import TradingDayChanged
 from exchange.model.money.risk_event import EmergencyClosed
 from exchange.model.store.histories import Fork
+from exchange.model.store.namespaces import SELF
 from exchange.model.store.record_store import ANY_VERSION, PutRecord, RecordChanged
-from exchange.model.store.shards import HALTED_KEY, SELF
+from exchange.model.store.shards import HALTED_KEY
 from exchange.model.versions.rules_version import RULES_9, RULES_10
 from exchange.model.wire.codec import command_kinds, decode_entry_head, encode_command
 from exchange.node.market.active_rules import ActiveRules

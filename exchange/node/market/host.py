@@ -30,8 +30,9 @@ from exchange.feeds.index.history import History
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
+from exchange.model.store.namespaces import POLICIES
 from exchange.model.venue.editions import edition_notice
-from exchange.model.venue.venue_settings import EDITION, POLICIES
+from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
 from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.data.forking import Forking, halt_below

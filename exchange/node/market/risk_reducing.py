@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_record
 from exchange.model.command import LOWERS_RISK, Command, CommandKind, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
-from exchange.model.money.payments import ASSETS, AssetTerms
-from exchange.model.orders.identity import SESSION_SCOPES
-from exchange.model.store.record_store import DeleteRecord, PutRecord
-from exchange.model.store.shards import COMPARED, CONTROLS, COPIED
-from exchange.model.wire.codec import decode_command, decode_command_record, split_commands
-from exchange.rpc.access.identities import (
-    CONSUMERS,
-    INVITATIONS,
+from exchange.model.money.payments import AssetTerms
+from exchange.model.store.namespaces import (
+    ASSETS,
+    FULL_DELETE,
+    FULL_PUT,
+    FULL_STOP,
+    GATES,
     KEYS,
-    LEASES,
+    MARKS,
+    PARENTS,
     SESSIONS,
     USERS,
-    Credential,
-    User,
+    declared,
 )
-from exchange.rpc.access.kyc_status import BLOCKING, GATES, Gate
+from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.wire.codec import decode_command, decode_command_record, split_commands
+from exchange.rpc.access.identities import Credential, User
+from exchange.rpc.access.kyc_status import BLOCKING, Gate
 from exchange.rpc.access.permissions import STAFF_ROLES
-from exchange.rpc.access.sub_accounts import INHERITED
 
 _ALWAYS = LOWERS_RISK | {CommandKind.RESTRICT, CommandKind.SESSION_OPENED}
 """A gateway, or a member who reconnects, needs a session to cancel in."""
@@ -32,13 +35,6 @@ _BY_CONTENT = {
     CommandKind.PUT_RECORD,
     CommandKind.DELETE_RECORD,
 }
-_ACCESS = {KEYS, SESSIONS, USERS, INVITATIONS, "web.listen_key"}
-_UPKEEP = {CONSUMERS, LEASES}
-"""Retention frees no space until consumers report progress, and they need their leases for that."""
-_LOGONS = {SESSION_SCOPES, "ouch.session"}
-_COUNTDOWNS, _PARENTS = "web.countdown", "algos.parents"
-_NOTES = {INHERITED, CONTROLS, COPIED, COMPARED, _COUNTDOWNS, "algos.breaches"}
-"""Written in the course of a stop or cancel, or by the mirror, which spreads them."""
 
 
 def passes_disk_reserve(body: bytes, records: Records) -> bool:
@@ -55,36 +51,30 @@ def _passes(command: Command, records: Records) -> bool:
         case UpdateMember(standing=standing) | UpdateAccount(standing=standing):
             return standing == Standing.DISABLED
         case DeleteRecord(namespace=namespace):
-            return namespace in {*_ACCESS, *_UPKEEP, _COUNTDOWNS}
+            return FULL_DELETE in declared(namespace).traits
+        case PutRecord(namespace=namespace) if FULL_STOP in declared(namespace).traits:
+            with suppress(UnreadableRecord):
+                return _serves_a_stop(command, records)
         case PutRecord(namespace=namespace):
-            try:
-                return (
-                    namespace in _UPKEEP | _LOGONS | _NOTES
-                    or _restricts(command, records)
-                    or _serves_a_stop(command, records)
-                )
-            except UnreadableRecord:
-                return False
+            return FULL_PUT in declared(namespace).traits
     return False
 
 
-def _restricts(put: PutRecord, records: Records) -> bool:
+def _serves_a_stop(put: PutRecord, records: Records) -> bool:
     record = put.namespace, put.key, put.value
-    if put.namespace in {KEYS, SESSIONS}:
+    if put.namespace == SESSIONS:  # staff must be able to sign in
+        session = decode_record(*record, Credential)
+        user = None if session.revoked else records.decoded(USERS, session.user, User)
+        return session.revoked or (user is not None and user.role in STAFF_ROLES)
+    if put.namespace == KEYS:
         return decode_record(*record, Credential).revoked
+    if put.namespace == USERS:
+        return decode_record(*record, User).disabled
     if put.namespace == GATES:
         return decode_record(*record, Gate).status in BLOCKING
     if put.namespace == ASSETS:
         old = records.decoded(ASSETS, put.key, AssetTerms)
         return decode_record(*record, AssetTerms).only_pauses(old)
-    return put.namespace == USERS and decode_record(*record, User).disabled
-
-
-def _serves_a_stop(put: PutRecord, records: Records) -> bool:
-    if put.namespace == SESSIONS:  # staff must be able to sign in
-        name = decode_record(SESSIONS, put.key, put.value, Credential).user
-        user = records.decoded(USERS, name, User)
-        return user is not None and user.role in STAFF_ROLES
-    if put.namespace == _PARENTS:  # a cancel waits behind any earlier change of its parent
-        return bool(records.version(_PARENTS, put.key))
-    return (put.namespace, put.key) == ("funding.mark", "forks")  # completes the pause at a fork
+    if put.namespace == PARENTS:  # a cancel waits behind any earlier change of its parent
+        return bool(records.version(PARENTS, put.key))
+    return (put.namespace, put.key) == (MARKS, "forks")  # completes the pause at a fork

@@ -17,15 +17,11 @@ import msgspec
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import Records
 from exchange.feeds.refdata.shard_map import ShardMap
-from exchange.model.store import histories
-from exchange.model.venue.venue_settings import POLICIES as POLICIES  # noqa: PLC0414 - released
+from exchange.model.store.namespaces import HISTORIES, KEYS, LEASES, SESSIONS, USERS
 from exchange.rpc.access.permissions import INVESTOR, MEMBER_ROLES, TRADER, Permission, allows
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.sub_accounts import sub_accounts
 
-USERS, KEYS, SESSIONS = "auth.user", "auth.key", "auth.session"
-INVITATIONS, APPROVALS = "auth.invitation", "auth.approval"
-LEASES, CONSUMERS, REBUILDS = "runtime.lease", "runtime.consumer", "runtime.rebuild"
 KEY_PREFIX, SESSION_PREFIX, TOKEN_FILE_PREFIX = "LK", "LS", "file-"
 _CREDENTIAL_ID = re.compile(r"L[KS][0-9a-f]{22}")
 
@@ -75,9 +71,7 @@ def hash_secret(secret: str) -> str:
 
 def predates_fork(records: Records, version: int) -> bool:
     """Whether a record was written before the newest fork. Such a lease is void."""
-    return any(
-        version < int(key) for key, _ in records.items(histories.NAMESPACE) if key.isdecimal()
-    )
+    return any(version < int(key) for key, _ in records.items(HISTORIES) if key.isdecimal())
 
 
 def invalid_token(message: str = "unknown API key or session, or wrong secret") -> ClientFault:

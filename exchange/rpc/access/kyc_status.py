@@ -8,12 +8,11 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import Records
 from exchange.model.market.instrument import Account
 from exchange.model.notation.spelling import one_of
-from exchange.rpc.access.identities import POLICIES
+from exchange.model.store.namespaces import GATES, POLICIES
 from exchange.rpc.translate.named import named_account, named_member
 
 STATUSES = PENDING, APPROVED, REJECTED, SUSPENDED = "pending", "approved", "rejected", "suspended"
 BLOCKING = frozenset(STATUSES) - {APPROVED}
-GATES = "kyc.status"
 POLICY_KEY = "kyc"
 """Holds the id of the first account that starts as pending; 0 = none does."""
 

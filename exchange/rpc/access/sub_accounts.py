@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 from exchange.feeds.refdata.records import Records
-from exchange.model.store.shards import SUB_ACCOUNTS
-
-INHERITED = "auth.inherited_stops"
-"""True under the key of a stop, restriction or runaway limit that came from the main account."""
+from exchange.model.store.namespaces import SUB_ACCOUNTS
 
 INHERITED_LIMITS = (
     ("max_order_notional",),

@@ -16,7 +16,7 @@ from exchange.feeds.market.order_books import BookUpdate
 from exchange.feeds.market.trades import TRADE_ID_MAX
 from exchange.model.enums import Side
 from exchange.model.market.instrument import Instrument
-from exchange.model.store.shard_moves import STEPS
+from exchange.model.store.namespaces import STEPS
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.excerpt_stream import ExcerptStream
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle

@@ -24,6 +24,7 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import KillScope
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.market.instrument import Instrument
+from exchange.model.store.namespaces import PARENTS
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.config import Config
@@ -37,7 +38,6 @@ from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
 from exchange.services.runtime.link.venue_directory import local_id
 
-PARENTS = "algos.parents"
 FINISHED_KEPT = 2000
 STEPS_AT_ONCE = 24
 """Under load, parents queue before they read the market, so slices merge instead of going stale."""

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.feeds.refdata.records import decode_record
+from exchange.model.store.namespaces import PARENTS
 from exchange.services.algos.archive import Archive
-from exchange.services.algos.desk import PARENTS, Ticket
+from exchange.services.algos.desk import Ticket
 from exchange.services.runtime import Context
 from exchange.services.runtime.link.venue_directory import local_id
 

@@ -19,6 +19,7 @@ from exchange.client import (
     new_id,
 )
 from exchange.client.calls.service import SERVICE_NOT_RUNNING
+from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing import timetable
@@ -27,7 +28,6 @@ from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.views import owner
-from exchange.services.clearing.fold import RULES_NAMESPACE
 from exchange.services.clearing.sender import Sender
 from exchange.services.runtime import Shard
 

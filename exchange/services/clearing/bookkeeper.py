@@ -18,6 +18,7 @@ from exchange.client import SeqNotAvailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
 from exchange.model.batches.batch import EventBatch
+from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
 from exchange.services.clearing.books import engine_balances
@@ -115,7 +116,7 @@ class Bookkeeper:
             if is_waiting:
                 await self.moved_on(positions)
             else:
-                await self.ctx.client.put_record(requests.NAMESPACE, name, value)
+                await self.ctx.client.put_record(CLEARING_REQUESTS, name, value)
                 await self.sync()
         if outcome.fingerprint != requests.fingerprint(value):
             raise ClientFault("ALREADY_EXISTS", "this request_id was used for another request")
@@ -170,7 +171,7 @@ class Bookkeeper:
             async with aclosing(shard.events(0, kinds=KINDS)) as pages:
                 await anext(pages)
         except SeqNotAvailableError as error:
-            if list(self.ctx.records.items(requests.NAMESPACE)):
+            if list(self.ctx.records.items(CLEARING_REQUESTS)):
                 raise OperatorFault(
                     "the clearing database is empty and the log is pruned; "
                     "restore the database or the nodes' archive, or start the history service"

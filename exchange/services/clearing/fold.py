@@ -26,6 +26,8 @@ from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
 from exchange.model.money.perpetual import MarginMoved, PerpetualChanged
 from exchange.model.money.transfer import WithdrawalHoldChanged
+from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.versions.rules_version import RulesActivated
@@ -48,9 +50,6 @@ from exchange.services.clearing.books.shard_events import book_id, note_margin, 
 from exchange.services.clearing.risk import default
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
 from exchange.services.clearing.settlement import netting
-
-RULES_NAMESPACE = "clearing.engine"
-"""Records of each shard's rules version. No event says under which one a market started."""
 
 _OTHERS = (
     ev.AdminAccepted,
@@ -228,7 +227,7 @@ class _Command:
                 relay(books, event)
             case ev.TradingDayChanged():
                 timetable.close(books)
-            case RecordChanged(deleted=0, record=record) if record.namespace == requests.NAMESPACE:
+            case RecordChanged(deleted=0, record=record) if record.namespace == CLEARING_REQUESTS:
                 self._is_ours = True
                 requests.apply(books, record.key, record.value)
             case _:

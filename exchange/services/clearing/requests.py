@@ -33,8 +33,6 @@ from exchange.services.clearing.risk import default, margin
 from exchange.services.clearing.rules import patched
 from exchange.services.clearing.settlement import advices, fails
 
-NAMESPACE = "clearing.request"
-
 
 def fingerprint(value: bytes) -> str:
     """Distinguishes a retry from another request with the same id."""

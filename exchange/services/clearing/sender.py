@@ -10,9 +10,9 @@ from typing import Any
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, TransferLeg
 from exchange.client import kill_target
-from exchange.feeds.market import indices
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
+from exchange.model.store.namespaces import INDICES
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Effect, Leg
@@ -134,7 +134,7 @@ class Sender:
         """Replace a merger's target with its acquirer in every index, at an unchanged value."""
         await self._ctx.sync()
         shard = self._ctx.shard_of(self._symbol(instrument))
-        if not list(shard.directory.records.items(indices.NAMESPACE)):
+        if not list(shard.directory.records.items(INDICES)):
             return
         for index in await shard.client.indices():
             shares = {one.symbol: Decimal(one.shares or 1) for one in index.constituents}

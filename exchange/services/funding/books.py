@@ -21,8 +21,9 @@ from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.money.payments import ASSETS, DEPOSIT, FUNDING_OPERATOR, REFUND, WITHDRAWAL
+from exchange.model.money.payments import DEPOSIT, FUNDING_OPERATOR, REFUND, WITHDRAWAL
 from exchange.model.money.risk_event import CashAdjusted
+from exchange.model.store.namespaces import ASSETS, MARKS
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.config import Config
 from exchange.services.funding.payment import (
@@ -50,7 +51,6 @@ from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_rewind import Rewound
 
 T = TypeVar("T")
-MARKS = "funding.mark"
 START = "start"
 """The key of a record that is older than every booking."""
 

@@ -14,8 +14,8 @@ from exchange.api.v1.customer_service_pb2 import VerifySecondFactorRequest
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.store.namespaces import SESSIONS
 from exchange.model.units import DAY_NS
-from exchange.rpc.access.identities import SESSIONS
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound

@@ -14,8 +14,8 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.model.money.payments import ASSETS
-from exchange.services.funding.books import MARKS, RETRY_S, Books
+from exchange.model.store.namespaces import ASSETS, MARKS
+from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.terms import terms_of
 
 FORKS = "forks"

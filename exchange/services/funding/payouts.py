@@ -17,14 +17,15 @@ from msgspec.structs import replace
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.money.payments import ASSETS, WITHDRAWAL
+from exchange.model.money.payments import WITHDRAWAL
+from exchange.model.store.namespaces import ASSETS, MARKS
 from exchange.services.funding.accounts import (
     refused,
     require_no_kill_switch,
     require_open,
     withdrawable,
 )
-from exchange.services.funding.books import MARKS, Books
+from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
 from exchange.services.funding.fork_pause import ForkPause
 from exchange.services.funding.payment import (

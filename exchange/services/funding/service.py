@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from exchange.model.money.payments import ASSETS
+from exchange.model.store.namespaces import ASSETS
 from exchange.model.venue.findings import Finding
 from exchange.services.funding.config import Config
 from exchange.services.runtime import Context, Service

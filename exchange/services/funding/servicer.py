@@ -11,8 +11,9 @@ import sqlalchemy as sa
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client.cluster_view import rules_of
 from exchange.errors import ClientFault, invalid
-from exchange.model.money.payments import ASSETS, DEPOSIT, WITHDRAWAL
+from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.model.notation.spelling import one_of
+from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
 from exchange.services.funding import decisions

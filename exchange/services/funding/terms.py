@@ -11,9 +11,10 @@ from exchange.errors import invalid
 from exchange.feeds.refdata.records import Records
 from exchange.files.safe_text import cell_text
 from exchange.model.market.instrument import CURRENCY_PATTERN
-from exchange.model.money.payments import ASSETS, AssetTerms
+from exchange.model.money.payments import AssetTerms
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.notation.spelling import one_of
+from exchange.model.store.namespaces import ASSETS
 from exchange.model.units import CASH_DECIMALS
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound, cash_text

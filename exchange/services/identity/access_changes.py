@@ -18,10 +18,11 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
+from exchange.model.store.namespaces import GATES, KEYS, SESSIONS, USERS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
-from exchange.rpc.access.identities import KEYS, SESSIONS, USERS, Credential, User
-from exchange.rpc.access.kyc_status import BLOCKING, GATES, Gate, kyc_status
+from exchange.rpc.access.identities import Credential, User
+from exchange.rpc.access.kyc_status import BLOCKING, Gate, kyc_status
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import CHANGES
 from exchange.services.runtime import Context

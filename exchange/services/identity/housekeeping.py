@@ -17,8 +17,9 @@ from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.client import ClientError
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import Standing
-from exchange.rpc.access.identities import APPROVALS, INVITATIONS, KEYS, SESSIONS, Identities
-from exchange.rpc.access.kyc_status import BLOCKING, GATES, SUSPENDED, kyc_status
+from exchange.model.store.namespaces import APPROVALS, GATES, INVITATIONS, KEYS, SESSIONS
+from exchange.rpc.access.identities import Identities
+from exchange.rpc.access.kyc_status import BLOCKING, SUSPENDED, kyc_status
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import erase_contact, save_contact
 from exchange.services.identity.schema import (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from exchange.rpc.access.kyc_status import GATES
+from exchange.model.store.namespaces import GATES
 from exchange.services.identity import owners
 from exchange.services.identity.access_changes import decide_again
 from exchange.services.identity.config import Config

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from exchange.errors import OperatorFault
-from exchange.model.money.payments import ASSETS
+from exchange.model.store.namespaces import ASSETS
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.identity.config import Config
 from exchange.services.runtime import Context, Service

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 
 from exchange.api.v1.identity_service_pb2 import Session
 from exchange.client import ClientError
+from exchange.model.store.namespaces import SESSIONS
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
-    SESSIONS,
     Credential,
     Identities,
     User,

@@ -10,10 +10,11 @@ from typing import Any
 
 import msgspec
 
-from exchange.rpc.access.identities import CONSUMERS
+from exchange.model.store.namespaces import CONSUMERS
+from exchange.model.store.namespaces import KAFKA_SINK as NAMESPACE
 from exchange.services.runtime import Context, Position
 
-NAMESPACE, KEY = "kafka.sink", "destination"
+KEY = "destination"
 
 
 class Destination(msgspec.Struct, frozen=True):

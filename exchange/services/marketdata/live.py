@@ -13,11 +13,12 @@ import msgspec
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.market.indices import NAMESPACE, Index
+from exchange.feeds.market.indices import Index
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import BreakerScope
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.store.namespaces import INDICES as NAMESPACE
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.marketdata import messages

@@ -32,6 +32,7 @@ from exchange.model.money.margin import MarkChanged
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.notation.decimals import INT64_MAX
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.store.namespaces import INDICES
 from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.services.marketdata.broadcast import Broadcast
 from exchange.services.marketdata.tape import Print, Tape
@@ -110,7 +111,7 @@ class ProductState(msgspec.Struct):
         for view in engine.instruments():
             last = view.last_price, view.last_qty
             state.tickers[view.instrument.instrument_id] = Ticker(last=last)
-        for record in engine.records(indices.NAMESPACE, "", 0):
+        for record in engine.records(INDICES, "", 0):
             state.define(record)
         return state
 
@@ -258,7 +259,7 @@ class Products(PublicMarket):
                     # Indices keep the former price until the adjustment changes their divisors.
                     ticker.mark, ticker.last = self.mark(number), (price, ticker.last[1])
                     self._restate(number)
-                case RecordChanged(record=record) if record.namespace == indices.NAMESPACE:
+                case RecordChanged(record=record) if record.namespace == INDICES:
                     if event.deleted:
                         state.indices.pop(record.key, None)
                     else:

@@ -19,17 +19,15 @@ from exchange.api.v1.shard_service_pb2_grpc import ShardServiceStub
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import RunawayLimits
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
-from exchange.model.store import histories
-from exchange.model.store.shards import (
+from exchange.model.store.namespaces import (
     COMPARED,
     CONTROLS,
     COPIED,
-    MIRROR,
-    ROWS_MAX,
+    HISTORIES,
     SHARED_NAMESPACES,
-    Control,
-    Progress,
+    TAKING_BACK,
 )
+from exchange.model.store.shards import MIRROR, ROWS_MAX, Control, Progress
 
 ROUND_S = 0.5
 CALL_S = 3.0
@@ -38,8 +36,6 @@ CALL_S = 3.0
 REQUEST_BYTES_MAX = 500_000
 REASON = "copied from the home shard"
 DISK_NEARLY_FULL = "DISK_NEARLY_FULL"
-TAKING_BACK = "shard.taking-back"
-"""On the home shard, while it gets lost accounts back from a shard: how many it had kept."""
 
 Alarm = Callable[[str, str], None]
 """Sets the text of a named alarm; "" clears it."""
@@ -190,7 +186,7 @@ class Copier:
     async def _take_back_accounts(self) -> None:
         """Give home the members and accounts that it lost, with their ids and limits."""
         home, shard = self._home, self._shard
-        forks = await home.list_records(histories.NAMESPACE)
+        forks = await home.list_records(HISTORIES)
         there, here = await shard.list_accounts(), await home.list_accounts()
         note = await home.get_record(TAKING_BACK, self._name)  # outlasts an interruption
         kept = int(note.value) if note else len(here)

@@ -17,8 +17,8 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import CancelReason
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees
 from exchange.model.reject import RejectReason
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shard_transfer import PARCELS
 from exchange.model.store.shards import id_base
 from exchange.model.wire.codec import BatchHead, EventRecord
 from exchange.services.orders import names, records, runs, trades, undo

@@ -16,7 +16,8 @@ from exchange.client import AsyncClient, ClientError
 from exchange.client.calls.symbol_move import finish_move
 from exchange.client.errors import RefusedError
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
-from exchange.model.store.shard_moves import MOVES, RUNNING, Move
+from exchange.model.store.namespaces import MOVES
+from exchange.model.store.shard_moves import RUNNING, Move
 from exchange.services.shards.repair import Watcher
 
 ROUND_S = 0.25

@@ -16,7 +16,7 @@ import msgspec
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client.errors import RefusedError
 from exchange.client.orders.commands import new_id
-from exchange.model.store import shard_moves as model
+from exchange.model.store.namespaces import DRIFT, INBOX, RECEIVED, SENT
 from exchange.model.store.shard_moves import Drift, Problem, Total, text_of, units_of
 from exchange.services.shards.findings import REASON, Finding, Shards, Stored, read_all
 
@@ -37,16 +37,16 @@ class _Flow(NamedTuple):
 
 async def check_funds(shards: Shards, forked: Collection[str]) -> list[Finding]:
     """The differences. A flow that is credited during the check is left for the next one."""
-    before = await _totals(shards, model.RECEIVED)
+    before = await _totals(shards, RECEIVED)
     outbox = defaultdict[_Flow, list[pb.FundsInFlight]](list)
     for shard in shards.values():  # before the totals, so that a debit is in at least one
         for row in await shard.outbox():
             flow = _Flow(row.from_shard, row.to_shard, row.member, row.account, row.asset)
             outbox[flow] += [row] if row.is_counted else []
-    sent = await _totals(shards, model.SENT)
-    marks = {name: await read_all(shard, model.INBOX, int) for name, shard in shards.items()}
-    received, drift = await _totals(shards, model.RECEIVED), Counter[_Flow]()
-    for key, (one, _) in (await read_all(next(iter(shards.values())), model.DRIFT, Drift)).items():
+    sent = await _totals(shards, SENT)
+    marks = {name: await read_all(shard, INBOX, int) for name, shard in shards.items()}
+    received, drift = await _totals(shards, RECEIVED), Counter[_Flow]()
+    for key, (one, _) in (await read_all(next(iter(shards.values())), DRIFT, Drift)).items():
         drift[_Flow(one.from_shard, one.to_shard, *key.split("/")[-3:])] += units_of(one.amount)
     findings = []
     for flow in sorted({*sent, *received, *drift}):
@@ -64,7 +64,7 @@ async def _totals(shards: Shards, namespace: str) -> dict[_Flow, Stored[Total]]:
     for name, shard in shards.items():
         for key, total in (await read_all(shard, namespace, Total)).items():
             other, member, account, asset = key.split("/")
-            ends = (name, other) if namespace == model.SENT else (other, name)
+            ends = (name, other) if namespace == SENT else (other, name)
             found[_Flow(*ends, member, account, asset)] = total
     return found
 
@@ -145,4 +145,4 @@ class _Books:
         total, version = self._received
         value = msgspec.json.encode(total.plus(self.missing))
         key = self._flow.received_key
-        await self._target.put_record(model.RECEIVED, key, value, expected_version=version)
+        await self._target.put_record(RECEIVED, key, value, expected_version=version)

@@ -12,9 +12,10 @@ from exchange.client.errors import Fault, SeqNotAvailableError, UnavailableError
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.batches.batch import EventBatch
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
+from exchange.model.store.namespaces import PARCELS, STEPS
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shard_moves import STEPS, Step
-from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR
+from exchange.model.store.shard_moves import Step
+from exchange.model.store.shard_transfer import SHARD_OPERATOR
 
 READ_S = 60.0
 

@@ -13,7 +13,8 @@ from functools import partial
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client import decimal_of
 from exchange.feeds.refdata.records import decode_record
-from exchange.model.store.shard_moves import REPAIRED, Problem
+from exchange.model.store.namespaces import REPAIRED
+from exchange.model.store.shard_moves import Problem
 from exchange.services.shards.findings import REASON, Finding, Shards
 from exchange.services.shards.move_history import Taken
 

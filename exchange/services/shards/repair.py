@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from exchange.client import AsyncClient
 from exchange.client.errors import NotFoundError, RefusedError
-from exchange.model.store import histories
-from exchange.model.store.shard_moves import PROBLEMS, Problem, alarm_text
+from exchange.model.store.namespaces import HISTORIES, PROBLEMS
+from exchange.model.store.shard_moves import Problem, alarm_text
 from exchange.services.shards.findings import Action, Finding, Shards, read_all
 from exchange.services.shards.funds_check import check_funds
 from exchange.services.shards.move_history import MoveHistory
@@ -84,7 +84,7 @@ async def _shards(client: AsyncClient) -> Shards:
 
 async def _forks(shards: Shards) -> dict[str, int]:
     """The newest fork of each shard that has one."""
-    found = {name: await shard.list_records(histories.NAMESPACE) for name, shard in shards.items()}
+    found = {name: await shard.list_records(HISTORIES) for name, shard in shards.items()}
     return {name: rows[-1].version for name, rows in found.items() if rows}
 
 

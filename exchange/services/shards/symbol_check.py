@@ -23,9 +23,9 @@ from exchange.client.errors import NotFoundError, RefusedError
 from exchange.client.orders.commands import new_id
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store import shard_moves as model
+from exchange.model.store.namespaces import DRIFT, MOVES, PARCELS, STEPS, SYMBOLS
 from exchange.model.store.shard_moves import Drift, Move, Problem, Step
-from exchange.model.store.shard_transfer import PARCELS
-from exchange.model.store.shards import ALREADY_SO, SYMBOLS, WRONG_SHARD, Placement
+from exchange.model.store.shards import ALREADY_SO, WRONG_SHARD, Placement
 from exchange.services.shards.findings import REASON, Action, Finding, Shards, Stored, read_all
 from exchange.services.shards.move_history import MoveHistory, Taken, parcel_at
 from exchange.services.shards.position_check import check_positions
@@ -43,7 +43,7 @@ class _State(NamedTuple):
 async def check_symbols(shards: Shards, history: MoveHistory, *, has_forked: bool) -> list[Finding]:
     """What is wrong. A symbol that changes during the check is left for the next one."""
     before, states, findings = await _states(shards), await _states(shards), []
-    drifts = await read_all(next(iter(shards.values())), model.DRIFT, Drift) if has_forked else {}
+    drifts = await read_all(next(iter(shards.values())), DRIFT, Drift) if has_forked else {}
     for name, state in states.items():
         if state != before.get(name):
             continue
@@ -58,14 +58,14 @@ async def check_symbols(shards: Shards, history: MoveHistory, *, has_forked: boo
 
 
 async def _states(shards: Shards) -> dict[str, _State]:
-    moves = await read_all(next(iter(shards.values())), model.MOVES, Move)
+    moves = await read_all(next(iter(shards.values())), MOVES, Move)
     states: dict[str, _State] = {}
     for name, shard in shards.items():
         for row in await shard.list_instruments():
             state = states.setdefault(row.symbol, _State([], {}, {}, moves.get(row.symbol)))
             state.holders.extend([name] if row.status != InstrumentStatus.MOVED.value else [])
     for name, shard in shards.items():
-        for symbol, step in (await read_all(shard, model.STEPS, Step)).items():
+        for symbol, step in (await read_all(shard, STEPS, Step)).items():
             if symbol in states:
                 states[symbol].steps[name] = step
         for symbol, place in (await read_all(shard, SYMBOLS, Placement)).items():
@@ -136,7 +136,7 @@ class _Symbol:
     async def _is_unchanged(self) -> bool:
         for name, shard in self._shards.items():
             record, step = (
-                await shard.get_record(model.STEPS, self._name),
+                await shard.get_record(STEPS, self._name),
                 self._state.steps.get(name),
             )
             if (record.version if record else 0) != (step.version if step else 0):
@@ -226,10 +226,10 @@ class _Symbol:
             wanted = {prefix + key: one for key, one in (await self._drift(steps)).items()}
             for key, drift in wanted.items():
                 if key not in stored or stored[key].value != drift:
-                    await home.put_record(model.DRIFT, key, msgspec.json.encode(drift))
+                    await home.put_record(DRIFT, key, msgspec.json.encode(drift))
             for key in (one for one in stored if one.startswith(prefix) and one not in wanted):
                 with suppress(NotFoundError):  # another check was faster
-                    await home.delete_record(model.DRIFT, key)
+                    await home.delete_record(DRIFT, key)
 
     async def _drift(self, steps: list[Taken]) -> dict[str, Drift]:
         """By `MEMBER/ACCOUNT/ASSET`."""

@@ -12,11 +12,11 @@ from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import Side
 from exchange.model.notation.spelling import one_of
+from exchange.model.store.namespaces import CASE_STEPS as NAMESPACE
 from exchange.services.runtime import Context, lookups
 from exchange.services.runtime.link.venue_directory import local_id, venue_id
 from exchange.services.surveillance.detection.state import Alert
 
-NAMESPACE = "surveillance.cases"
 LOST = "These events were lost in a restore or DR promotion."
 STEPS_MAX = TEXT_BYTES_MAX = 1000
 STATUS_AFTER = {"reopen": "open", "escalate": "escalated", "close": "closed"}

@@ -10,13 +10,14 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from exchange.model.store.namespaces import CASE_STEPS as NAMESPACE
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.link.venue_directory import local_id
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
-from exchange.services.surveillance.cases import NAMESPACE, Case, Step, alert_message, step_key
+from exchange.services.surveillance.cases import Case, Step, alert_message, step_key
 from exchange.services.surveillance.detection.state import Alert
 from exchange.services.surveillance.schema import ALERTS, CASES, INQUIRIES, save_checkpoint
 

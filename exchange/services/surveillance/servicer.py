@@ -127,7 +127,7 @@ class SurveillanceServicer:
             raise invalid("rows", f"must be at most {watch_lists.ROWS_PER_CALL} per call")
         order = request.date_order and one_of(request.date_order, ORDERS, "date_order")
         await ctx.sync()
-        values, errors, space = {}, [], watch_lists.PREFIX + name
+        values, errors, space = {}, [], watch_lists.NAMESPACES[name]
         for number, row in enumerate(request.rows, 1):
             try:
                 for entry in watch_lists.parse_row(name, row.cells, ctx.directory, order):

@@ -15,7 +15,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.enums import Side
 from exchange.model.notation.spelling import one_of
-from exchange.model.store.shards import SUB_ACCOUNTS
+from exchange.model.store.namespaces import INSIDERS, ISSUER_NEWS, OWNERS, SUB_ACCOUNTS
 from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 from exchange.schedule.faults import TimeFault
@@ -25,7 +25,7 @@ from exchange.services.surveillance.detection.insider import Inquiry
 from exchange.services.surveillance.thresholds import Thresholds
 
 PREFIX = "surveillance."
-OWNERS = f"{PREFIX}owners"
+NAMESPACES = {name.removeprefix(PREFIX): name for name in (OWNERS, INSIDERS, ISSUER_NEWS)}
 COLUMNS = {
     "owners": ("owner", "member", "account"),
     "insiders": ("symbol", "member", "account", "from", "to"),
@@ -113,7 +113,7 @@ def _decoded(values: Iterable[bytes]) -> Iterator[Entry]:
 def unreadable_row(directory: Directory) -> str:
     """What is wrong with the first row of any list that cannot be read; "" if all can."""
     try:
-        for namespace in (PREFIX + name for name in COLUMNS):
+        for namespace in NAMESPACES.values():
             for key, record in directory.records.items(namespace):
                 decode_record(namespace, key, record.value, Entry)
         for key, record in directory.records.items(SUB_ACCOUNTS):
@@ -125,7 +125,7 @@ def unreadable_row(directory: Directory) -> str:
 
 def entries(directory: Directory, name: str) -> list[Entry]:
     """The rows of a list."""
-    return list(_decoded(one.value for _, one in directory.records.items(PREFIX + name)))
+    return list(_decoded(one.value for _, one in directory.records.items(NAMESPACES[name])))
 
 
 def family(key: str, value: bytes) -> list[str]:

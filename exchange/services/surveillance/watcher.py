@@ -43,7 +43,7 @@ CHECKPOINT_S = 30.0
 RETRY_S = 5.0
 IMPORT_S = 0.5
 _NOTABLE = kinds_of(RecordChanged, PhaseChanged, EmergencyClosed)
-_LISTS = {watch_lists.PREFIX + name for name in watch_lists.COLUMNS}
+_LISTS = watch_lists.NAMESPACES.values()
 
 
 class Watcher:

@@ -10,7 +10,8 @@ from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.retirement.retire import TRADES_PER_EVENT, retire_trades
 from exchange.engine.reference.state import State
 from exchange.model.event import CommandIgnored
-from exchange.model.store.histories import NAMESPACE, Fork, HistoryStarted, StartHistory, next_base
+from exchange.model.store.histories import Fork, HistoryStarted, StartHistory, next_base
+from exchange.model.store.namespaces import HISTORIES as NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.store.shard_transfer import ID_BITS
 

@@ -50,11 +50,11 @@ from exchange.model.money.risk_event import (
 )
 from exchange.model.orders.identity import id_key
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, PutRecord
 from exchange.model.store.shard_transfer import (
     MOVED_IDS_MAX,
     MOVED_ORDERS_MAX,
-    PARCELS,
     SHARD_OPERATOR,
     ExportSymbol,
 )

@@ -54,8 +54,9 @@ from exchange.model.orders.identity import former_id_key
 from exchange.model.orders.quote_protection import QuoteProtectionChanged
 from exchange.model.orders.terms import NO_TERMS
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, StoredRecord
-from exchange.model.store.shard_transfer import PARCELS, SHARD_OPERATOR, ImportSymbol
+from exchange.model.store.shard_transfer import SHARD_OPERATOR, ImportSymbol
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
 from exchange.model.wire.records import COMMAND_KIND, COMMANDS

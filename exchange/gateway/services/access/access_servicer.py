@@ -14,9 +14,9 @@ from exchange.errors import ClientFault, invalid
 from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.ouch.logins import login_of
 from exchange.gateway.services.access.user_servicer import UserServicer, check_name, derived_id
+from exchange.model.store.namespaces import KEYS
 from exchange.rpc.access.identities import (
     KEY_PREFIX,
-    KEYS,
     SESSION_PREFIX,
     Credential,
     User,

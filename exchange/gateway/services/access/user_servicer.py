@@ -14,15 +14,8 @@ from exchange.errors import ClientFault, invalid
 from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.policies.new_accounts import make_independent
 from exchange.model.market.instrument import NAME_PATTERN
-from exchange.rpc.access.identities import (
-    INVITATIONS,
-    USERS,
-    Credential,
-    Identities,
-    User,
-    hash_secret,
-    manages,
-)
+from exchange.model.store.namespaces import INVITATIONS, USERS
+from exchange.rpc.access.identities import Credential, Identities, User, hash_secret, manages
 from exchange.rpc.access.permissions import (
     BROKER,
     INVESTOR,

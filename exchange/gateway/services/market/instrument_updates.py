@@ -9,8 +9,9 @@ import msgspec
 from exchange.api.v1.admin_service_pb2 import UpdateInstrumentResponse as Response
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.model.command import UpdateInstrument
-from exchange.model.market.former_terms import NAMESPACE, reads_differently
+from exchange.model.market.former_terms import reads_differently
 from exchange.model.market.instrument import masked
+from exchange.model.store.namespaces import FORMER_TERMS as NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.versions.rules_version import RULES_9
 from exchange.rpc.ports import Core

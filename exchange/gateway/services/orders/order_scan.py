@@ -13,8 +13,9 @@ from exchange.engine.retirement_views import RetiredId
 from exchange.errors import ClientFault
 from exchange.model.enums import OrdStatus
 from exchange.model.event import EventKind
-from exchange.model.orders.identity import AMBIGUOUS, SESSION_SCOPES
+from exchange.model.orders.identity import AMBIGUOUS
 from exchange.model.reject import TEXT, RejectReason
+from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.store.shards import id_base, shard_number
 from exchange.rpc.ports import Core
 

@@ -7,6 +7,7 @@ from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.shards.transfer_totals import count_sent
 from exchange.model.batches.event_scan import kinds_of
+from exchange.model.store.namespaces import CONSUMERS, OUTBOX, REBUILDS
 from exchange.model.store.record_store import (
     ANY_VERSION,
     DeleteRecord,
@@ -14,9 +15,7 @@ from exchange.model.store.record_store import (
     RecordChanged,
     StoredRecord,
 )
-from exchange.model.store.shard_moves import OUTBOX
 from exchange.model.wire.codec import encode_command
-from exchange.rpc.access.identities import CONSUMERS, REBUILDS
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call

@@ -18,9 +18,10 @@ from exchange.engine.reference.shards.parcel import PARCEL_LAYOUTS, MovedSymbol
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import HaltScope, InstrumentStatus, Phase
 from exchange.model.layout import CodecError
+from exchange.model.store.namespaces import CONTROLS, PARCELS, SELF
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
-from exchange.model.store.shard_transfer import PARCELS, ImportSymbol
-from exchange.model.store.shards import CONTROLS, HALTED_KEY, HALTS, SELF, Control
+from exchange.model.store.shard_transfer import ImportSymbol
+from exchange.model.store.shards import HALTED_KEY, HALTS, Control
 
 _BEFORE_HEAD = struct.Struct("<QH")
 _HEAD_START = struct.Struct("<QBBB")

@@ -21,17 +21,10 @@ from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.model.command import Command, CreateAccount, CreateMember, UpdateAccount, UpdateMember
 from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
 from exchange.model.store import shards as model
+from exchange.model.store.namespaces import CONTROLS, COPIED, MAP, SELF, SHARED_NAMESPACES, SYMBOLS
 from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import SHARDS_MAX, SetShardNumber
-from exchange.model.store.shards import (
-    MAP,
-    ROWS_MAX,
-    SELF,
-    SYMBOLS,
-    Placement,
-    Progress,
-    ShardEntry,
-)
+from exchange.model.store.shards import ROWS_MAX, Placement, Progress, ShardEntry
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -64,8 +57,8 @@ class ShardServicer:
         )
         symbols = await self._placed() if request.with_symbols else {}
         for name, entry in self._shards.entries().items():
-            lost = Progress(problem=f"record {model.COPIED} {name!r} cannot be read")
-            progress = self._records.decoded_or(model.COPIED, name, Progress, lost) or Progress()
+            lost = Progress(problem=f"record {COPIED} {name!r} cannot be read")
+            progress = self._records.decoded_or(COPIED, name, Progress, lost) or Progress()
             response.shards.add(
                 name=name,
                 number=entry.number,
@@ -183,7 +176,7 @@ class ShardServicer:
             await self._copy(self._updates(state, call))
             await self._copy(self._record_changes(state, call))
         for row in state.records:
-            if row.namespace == model.CONTROLS:
+            if row.namespace == CONTROLS:
                 await self._guard.replay(check.text(row.key, "key"), row.value, call)
         return pb.CopySharedStateResponse(header=response_header(self._core))
 
@@ -257,9 +250,9 @@ class ShardServicer:
     def _record_changes(self, state: pb.SharedState, call: Call) -> Iterable[Command]:
         rows = [(row, row.value) for row in state.records] + [(row, None) for row in state.deleted]
         for (space, key), value in {(row.namespace, row.key): new for row, new in rows}.items():
-            if space == model.CONTROLS:
+            if space == CONTROLS:
                 continue
-            if space not in model.SHARED_NAMESPACES or len(value or b"") > VALUE_BYTES_MAX:
+            if space not in SHARED_NAMESPACES or len(value or b"") > VALUE_BYTES_MAX:
                 raise invalid("records", f"{space[:40]}/{key[:40]} is not a shared record")
             known = self._records.get(space, check.text(key, "key"))
             if value == (known.value if known else None) or self._is_older(space, key, value):

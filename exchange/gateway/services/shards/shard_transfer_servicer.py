@@ -21,10 +21,10 @@ from exchange.model.command import Command
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.transfer import OUTSIDE, Transfer, TransferLeg
 from exchange.model.store import shard_moves as model
+from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, PARCELS, RECEIVED, REPAIRED, STEPS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.store.shard_moves import Debit, Move, Step, Total
 from exchange.model.store.shard_transfer import (
-    PARCELS,
     SHARD_OPERATOR,
     ExportSymbol,
     ImportSymbol,
@@ -89,7 +89,7 @@ class ShardTransferServicer:
             owner, account, _ = key.split("/", 2)
             return pb.FundsInFlight(
                 key=key,
-                seq=self._records.version(model.OUTBOX, key),
+                seq=self._records.version(OUTBOX, key),
                 member=owner,
                 account=account,
                 from_shard=self._shards.own,
@@ -97,7 +97,7 @@ class ShardTransferServicer:
             )
 
         prefix = "".join(f"{name}/" for name in names if name)
-        rows, token = self._page(request, (model.OUTBOX, prefix), Debit, row)
+        rows, token = self._page(request, (OUTBOX, prefix), Debit, row)
         header = response_header(self._core)
         return pb.ListFundsInFlightResponse(header=header, funds=rows, next_page_token=token)
 
@@ -114,11 +114,11 @@ class ShardTransferServicer:
         async with self._booking:
             is_counted = funds.is_counted and await self._keeps_totals()
             while not funds.is_repair:
-                total = self._records.decoded(model.RECEIVED, own, Total) or Total()
-                if funds.seq <= max(total.seq, self._records.decoded(model.INBOX, key, int) or 0):
+                total = self._records.decoded(RECEIVED, own, Total) or Total()
+                if funds.seq <= max(total.seq, self._records.decoded(INBOX, key, int) or 0):
                     break
-                counted = model.RECEIVED, own, total.plus(_amount(funds.amount), funds.seq)
-                mark = counted if is_counted else (model.INBOX, key, funds.seq)
+                counted = RECEIVED, own, total.plus(_amount(funds.amount), funds.seq)
+                mark = counted if is_counted else (INBOX, key, funds.seq)
                 try:
                     credit = self._credit(account_id, funds, mark, call)
                     return await self._desk.answer(credit, pb.ReceiveFundsResponse)
@@ -141,14 +141,14 @@ class ShardTransferServicer:
         asset, amount = check.required_name(funds.asset, "asset"), _amount(funds.amount)
         async with self._booking:
             if own == funds.to_shard:
-                total = self._records.decoded(model.RECEIVED, f"{key}/{asset}", Total) or Total()
-                mark = model.RECEIVED, f"{key}/{asset}", total.plus(amount, funds.seq)
+                total = self._records.decoded(RECEIVED, f"{key}/{asset}", Total) or Total()
+                mark = RECEIVED, f"{key}/{asset}", total.plus(amount, funds.seq)
                 found, command = total.amount, self._credit(account_id, funds, mark, call)
             else:
                 by = self._desk.signature(call, secrets.token_hex(12))
                 account, reason = key.partition("/")[2], _reason(f"to shard {other}", funds.reason)
                 debit = Debit("", asset, cash_text(amount), other, funds.reason, True, True)  # noqa: FBT003
-                write = _write(model.OUTBOX, f"{account}/", debit, 0, by)
+                write = _write(OUTBOX, f"{account}/", debit, 0, by)
                 found = cash_text(debited(self._records, other, account, asset))
                 command = MoveFunds(account_id, -amount, write, asset, reason=reason, **by)
             if found != request.expected_total:
@@ -172,16 +172,16 @@ class ShardTransferServicer:
             TransferLeg(OUTSIDE, number, -qty, price, ""),
         )
         async with self._booking:
-            total = self._records.decoded(model.REPAIRED, key, int) or 0
+            total = self._records.decoded(REPAIRED, key, int) or 0
             if total != request.expected_total:
                 raise ClientFault("VERSION_MISMATCH", f"the total of {key} is now {total}")
-            version = self._records.version(model.REPAIRED, key)
+            version = self._records.version(REPAIRED, key)
             request_id = hashlib.sha256(f"{key}/{version}".encode()).hexdigest()[:32]
             reason = check.text(request.reason, "reason")
             transfer = Transfer(1, legs, request_id, SHARD_OPERATOR, reason)
             answer = await self._desk.answer(transfer, pb.RepairPositionResponse)
             by = self._desk.signature(call, secrets.token_hex(12))
-            await self._desk.submit(_write(model.REPAIRED, key, total + qty, version, by))
+            await self._desk.submit(_write(REPAIRED, key, total + qty, version, by))
             return answer
 
     async def RequestMove(
@@ -194,7 +194,7 @@ class ShardTransferServicer:
             raise self._shards.wrong_shard()
         placed, move = (
             self._shards.placement(symbol),
-            self._records.decoded(model.MOVES, symbol, Move),
+            self._records.decoded(MOVES, symbol, Move),
         )
         if move and (move.state == model.RUNNING or move.request_id == request.request_id):
             if move.to_shard != request.to_shard:
@@ -213,15 +213,15 @@ class ShardTransferServicer:
                 request.request_id,
                 _reason(f"move of {symbol} to shard {request.to_shard}", request.reason),
             )
-            version = self._records.version(model.MOVES, symbol)
-            await self._desk.submit(_write(model.MOVES, symbol, move, version, by))
+            version = self._records.version(MOVES, symbol)
+            await self._desk.submit(_write(MOVES, symbol, move, version, by))
         return pb.RequestMoveResponse(header=response_header(self._core), move=_move(symbol, move))
 
     async def ListMoves(self, request: pb.ListMovesRequest, _: Call) -> pb.ListMovesResponse:
         """A page of the last moves."""
-        rows, token = self._page(request, (model.MOVES, ""), Move, _move)
+        rows, token = self._page(request, (MOVES, ""), Move, _move)
         if request.symbol:
-            move = self._records.decoded(model.MOVES, request.symbol, Move)
+            move = self._records.decoded(MOVES, request.symbol, Move)
             rows, token = [_move(request.symbol, move)] if move else [], ""
         header = response_header(self._core)
         return pb.ListMovesResponse(header=header, moves=rows, next_page_token=token)
@@ -278,7 +278,7 @@ class ShardTransferServicer:
     ) -> tuple[PutRecord, str, str, str, str]:
         by, symbol = self._desk.signature(call, step.request_id), check.text(step.symbol, "symbol")
         version = check.not_negative(step.expected_version, "expected_version")
-        write = _write(model.STEPS, symbol, Step(step.number, state, "", version), version, by)
+        write = _write(STEPS, symbol, Step(step.number, state, "", version), version, by)
         reason = check.text(step.reason, "reason")
         return write, model.parcel_of(symbol, step.number), by["request_id"], by["operator"], reason
 
@@ -310,7 +310,7 @@ class ShardTransferServicer:
         asset, amount = check.required_name(request.asset, "asset"), _amount(request.amount)
         terms = request.request_id, asset, cash_text(amount), request.to_shard, request.reason
         debit = Debit(*terms, is_counted=await self._keeps_totals())
-        write = _write(model.OUTBOX, f"{member.name}/{account.name}/", debit, 0, by)
+        write = _write(OUTBOX, f"{member.name}/{account.name}/", debit, 0, by)
         reason = _reason(f"to shard {request.to_shard}", request.reason)
         return MoveFunds(account.account_id, -amount, write, asset, reason=reason, **by)
 

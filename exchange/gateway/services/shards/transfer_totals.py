@@ -9,8 +9,9 @@ import msgspec
 
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import Records, decode_record
+from exchange.model.store.namespaces import OUTBOX, SENT
 from exchange.model.store.record_store import PutRecord
-from exchange.model.store.shard_moves import OUTBOX, SENT, Debit, Total, units_of
+from exchange.model.store.shard_moves import Debit, Total, units_of
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused

@@ -12,6 +12,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.errors import ClientFault, invalid
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.store.namespaces import BREACHES
 from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
 from exchange.services.algos.making.adjustments import Adjustments
@@ -21,7 +22,6 @@ from exchange.services.algos.units import value_units
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
 
-BREACHES = "algos.breaches"
 STEP_S = 0.25
 
 

@@ -16,6 +16,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.enums import Phase
 from exchange.model.market.instrument import Instrument
+from exchange.model.store.namespaces import DESIGNATIONS
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.config import Config
 from exchange.services.algos.execution.terms import DAY_NS
@@ -23,7 +24,6 @@ from exchange.services.algos.units import BP, parse_qty, qty_text
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context
 
-DESIGNATIONS = "algos.designations"
 DESIGNATIONS_MAX = 500
 SAMPLE_S = 1.0
 _UNDISPLAYED = api.ORDER_FLAG_HIDDEN | api.ORDER_FLAG_ALL_OR_NONE | api.ORDER_FLAG_DARK_BOOK

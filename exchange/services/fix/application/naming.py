@@ -14,7 +14,8 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, whole_number
 from exchange.model.enums import InstrumentStatus
-from exchange.model.orders.identity import SESSION_SCOPES, is_session_scope, session_scope
+from exchange.model.orders.identity import is_session_scope, session_scope
+from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_10
 from exchange.services.fix.application.parties import SOURCE_PREFIX, kept_tags, tags_of

@@ -21,7 +21,8 @@ from exchange.engine.port import Engine
 from exchange.errors import ClientFault
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.money.perpetual import MarginMode
-from exchange.model.store.shard_moves import INBOX, MOVES, OUTBOX, RECEIVED, RUNNING, Move
+from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, RECEIVED
+from exchange.model.store.shard_moves import RUNNING, Move
 from exchange.model.units import DAY_NS
 from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import Books

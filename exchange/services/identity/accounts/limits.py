@@ -15,13 +15,13 @@ import msgspec
 from exchange.api.v1.risk_service_pb2 import AccountLimits, GetRiskSettingsRequest
 from exchange.client import ClientError
 from exchange.errors import invalid
+from exchange.model.store.namespaces import BROKER_LIMITS as NAMESPACE
 from exchange.rpc.access.kyc_status import find_account
 from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, main_account
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.runtime import Context
 
 FIELDS = ("max_order_notional", "credit_limit", "max_position_display")
-NAMESPACE = "identity.broker_limits"
 
 
 class Limit(msgspec.Struct, frozen=True):

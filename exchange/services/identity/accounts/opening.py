@@ -6,7 +6,8 @@ from exchange.api.v1.access_service_pb2 import CreateUserRequest
 from exchange.api.v1.access_service_pb2 import User as NewUser
 from exchange.api.v1.policy_service_pb2 import GetAccountPolicyRequest, SetKycStatusRequest
 from exchange.errors import ClientFault
-from exchange.rpc.access.identities import USERS, Identities, User, hash_secret
+from exchange.model.store.namespaces import USERS
+from exchange.rpc.access.identities import Identities, User, hash_secret
 from exchange.rpc.access.kyc_status import PENDING
 from exchange.rpc.access.permissions import INVESTOR
 from exchange.rpc.translate.named import named_member

@@ -15,7 +15,7 @@ from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
 from exchange.model.market.instrument import Account
-from exchange.model.store.shards import SUB_ACCOUNTS
+from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts

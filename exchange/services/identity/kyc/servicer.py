@@ -17,7 +17,7 @@ from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_text
-from exchange.model.money.payments import ASSETS
+from exchange.model.store.namespaces import ASSETS
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     PENDING,

@@ -12,7 +12,8 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from exchange.rpc.access.identities import USERS, User, hash_secret
+from exchange.model.store.namespaces import USERS
+from exchange.rpc.access.identities import User, hash_secret
 from exchange.rpc.access.kyc_status import find_account
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.services.identity.config import Config

@@ -13,9 +13,9 @@ import sqlalchemy as sa
 from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_secret
+from exchange.model.store.namespaces import INVITATIONS
 from exchange.rpc.access.access_log import ORIGIN
 from exchange.rpc.access.identities import (
-    INVITATIONS,
     SESSION_PREFIX,
     Credential,
     Identities,

@@ -12,17 +12,10 @@ from google.protobuf.descriptor import MethodDescriptor
 from exchange.client import ClientError
 from exchange.errors import NotServing, OutcomeUnknown, Overloaded
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.rpc.access.identities import APPROVALS
+from exchange.model.store.namespaces import APPROVALS
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
-from exchange.rpc.held_requests import (
-    Held,
-    carry_out,
-    hold,
-    is_repeated,
-    is_staff_request,
-    waits,
-)
+from exchange.rpc.held_requests import Held, carry_out, hold, is_repeated, is_staff_request, waits
 from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.shard import Shard
 

@@ -16,6 +16,7 @@ from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError, UnavailableError
 from exchange.config.node_config import TlsConfig
 from exchange.errors import ClientFault
+from exchange.model.store.namespaces import KEYS
 from exchange.rpc.access.access_log import AccessLog, Origin
 from exchange.rpc.access.auth import (
     CertificateAuthenticator,
@@ -23,7 +24,7 @@ from exchange.rpc.access.auth import (
     TokenAuthenticator,
     TokenRow,
 )
-from exchange.rpc.access.identities import KEYS, TOKEN_FILE_PREFIX, hash_secret, invalid_token
+from exchange.rpc.access.identities import TOKEN_FILE_PREFIX, hash_secret, invalid_token
 from exchange.rpc.access.key_auth import KeyAuthenticator
 from exchange.rpc.access.permissions import READ
 from exchange.rpc.access.principal import Principal

@@ -14,8 +14,8 @@ from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
-from exchange.rpc.access.identities import REBUILDS
 from exchange.services.runtime.access.access_events import AccessReporter
 from exchange.services.runtime.context import Context, Shared
 from exchange.services.runtime.edition_defaults import config_under, overrides_of

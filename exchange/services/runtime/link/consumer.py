@@ -6,7 +6,7 @@ import asyncio
 
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
-from exchange.rpc.access.identities import CONSUMERS
+from exchange.model.store.namespaces import CONSUMERS
 from exchange.services.runtime.link.cluster_link import log
 
 PERIOD_S = 30.0

@@ -12,6 +12,7 @@ from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
 from exchange.model.store import histories
+from exchange.model.store.namespaces import HISTORIES
 from exchange.services.runtime.link.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink, log
 
 LINGER_MS = 25
@@ -97,7 +98,7 @@ class ReferenceData:
 
     async def _publish(self) -> None:
         records = self.directory.records
-        if self._is_forking or records.count(histories.NAMESPACE) != len(self.forks):
+        if self._is_forking or records.count(HISTORIES) != len(self.forks):
             self.forks = histories.forks(records)
         self._is_forking = False
         if self._edition != (edition := self.directory.edition):

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1.shard_service_pb2 import Shard
 from exchange.errors import OperatorFault
-from exchange.model.store.shards import SYMBOLS
+from exchange.model.store.namespaces import SYMBOLS
 from exchange.services.runtime.link.cluster_link import RETRY_S, ClusterLink
 from exchange.services.runtime.link.reference_data import ReferenceData
 from exchange.services.runtime.link.shared_stream import SharedStream

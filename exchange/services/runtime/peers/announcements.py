@@ -10,9 +10,9 @@ from typing import Annotated, Any
 import msgspec
 
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.model.store.namespaces import ANNOUNCEMENTS as NAMESPACE
 from exchange.services.runtime.context import Context
 
-NAMESPACE = "announcement"
 POLL_S = 1.0
 Moment = Annotated[datetime, msgspec.Meta(tz=True)]
 

@@ -10,7 +10,7 @@ from exchange.api.v1.party_service_pb2 import ListPartiesRequest, Party
 from exchange.client import ClientError
 from exchange.client.calls.generic import GenericCalls
 from exchange.errors import ClientFault
-from exchange.model.store.shards import PARTIES
+from exchange.model.store.namespaces import PARTIES
 from exchange.services.runtime import Context
 
 VENUE, CCP, DEPOSITORY = HOUSE = ("house:venue", "house:ccp", "house:depository")

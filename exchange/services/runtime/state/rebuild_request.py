@@ -12,7 +12,7 @@ from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import AsyncClient, NotFoundError
 from exchange.errors import OperatorFault
 from exchange.model.store import histories
-from exchange.rpc.access.identities import REBUILDS
+from exchange.model.store.namespaces import HISTORIES, REBUILDS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.state.rewinding import request_key
 
@@ -94,5 +94,5 @@ async def _withdraw(client: AsyncClient, keys: set[str]) -> None:
 
 
 async def _forks(client: AsyncClient) -> list[histories.Fork]:
-    records = await client.list_records(histories.NAMESPACE)
+    records = await client.list_records(HISTORIES)
     return [msgspec.json.decode(one.value, type=histories.Fork) for one in records]

@@ -14,7 +14,7 @@ from exchange.client import NotFoundError
 from exchange.client.feeds.events import Position
 from exchange.errors import OperatorFault
 from exchange.model.store.histories import Fork
-from exchange.rpc.access.identities import REBUILDS
+from exchange.model.store.namespaces import REBUILDS
 from exchange.services.runtime.definition import Service
 from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.shard import Shard

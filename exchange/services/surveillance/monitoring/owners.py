@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.market.instrument import Account
+from exchange.model.store.namespaces import OWNERS, SUB_ACCOUNTS
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shards import SUB_ACCOUNTS
 from exchange.services.surveillance.monitoring.memory import State
-from exchange.services.surveillance.watch_lists import OWNERS, family, owner_groups
+from exchange.services.surveillance.watch_lists import family, owner_groups
 
 
 class Owners:

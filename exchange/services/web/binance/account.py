@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from exchange.client.messages import FeeSchedule
-from exchange.model.money.payments import ASSETS
 from exchange.model.notation.decimals import decimal_text
+from exchange.model.store.namespaces import ASSETS
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint

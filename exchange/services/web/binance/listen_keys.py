@@ -18,12 +18,12 @@ import msgspec
 
 from exchange.client import ClientError
 from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.model.store.namespaces import LISTEN_KEYS as NAMESPACE
 from exchange.rpc.access.identities import Identities, hash_secret
 from exchange.services.runtime import Context, Principal
 from exchange.services.web.problems import Problem
 from exchange.services.web.streaming.hub import Hub
 
-NAMESPACE = "web.listen_key"
 LIFETIME_S = 3600
 SLACK_S = 60
 """Added to the lifetime, so that frequent extensions need no write."""

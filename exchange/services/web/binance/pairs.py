@@ -13,9 +13,10 @@ from exchange.errors import invalid
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import decimal_places, decimal_text
+from exchange.model.store.namespaces import SETTINGS
 from exchange.model.units import NS_PER_MS
 from exchange.model.venue.editions import default_of
-from exchange.model.venue.venue_settings import BINANCE_STRICT, SETTINGS
+from exchange.model.venue.venue_settings import BINANCE_STRICT
 from exchange.services.runtime import Context
 from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.web.market.units import Market, Markets

@@ -9,9 +9,10 @@ import msgspec
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client import RefusedError, UnavailableError, new_id
 from exchange.errors import invalid
-from exchange.model.money.payments import ASSETS, AssetTerms
+from exchange.model.money.payments import AssetTerms
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.notation.decimals import decimal_text
+from exchange.model.store.namespaces import ASSETS
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import shapes

@@ -16,7 +16,7 @@ from exchange.api.v1 import risk_service_pb2 as risk
 from exchange.client import new_id
 from exchange.errors import OperatorFault, invalid
 from exchange.files.sanctions_lists import INDEXING_S, import_parts, read_list
-from exchange.rpc.access.identities import POLICIES
+from exchange.model.store.namespaces import POLICIES
 from exchange.rpc.access.kyc_status import POLICY_KEY
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import UPLOAD_BYTES_MAX, Name, Params, Upload, View

@@ -10,13 +10,10 @@ import msgspec
 
 from exchange.client import NotFoundError
 from exchange.errors import invalid
+from exchange.model.store.namespaces import ANNOUNCEMENTS as NAMESPACE
 from exchange.rpc.access.identities import hash_secret
 from exchange.services.runtime import Permission
-from exchange.services.runtime.peers.announcements import (
-    NAMESPACE,
-    Announcement,
-    current_announcements,
-)
+from exchange.services.runtime.peers.announcements import Announcement, current_announcements
 from exchange.services.web.decoding import ClientId, Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import route

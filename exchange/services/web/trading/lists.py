@@ -22,6 +22,7 @@ from exchange.client import ClientError, new_id
 from exchange.client.messages import ExecutionReport
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import Record, decode_record
+from exchange.model.store.namespaces import ORDER_LISTS as NAMESPACE
 from exchange.services.runtime import Principal, Shard
 from exchange.services.web.gateway import Call, Gateway
 from exchange.services.web.market.order_entry import Reports
@@ -33,7 +34,6 @@ from exchange.services.web.trading.checks import check_exits, check_trigger
 from exchange.services.web.trading.orders import LEGS_WITHIN_S, Records, legs_of
 from exchange.services.web.trading.tags import NO_TAGS, Row, Tags, list_id, order_id, read_tags
 
-NAMESPACE = "web.order_list"
 ABANDONED_S = 5.0
 """A list whose record has not changed for this long is taken over."""
 

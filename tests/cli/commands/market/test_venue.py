@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 from exchange.client import Client, InvalidRequestError, instrument
-from exchange.venue.state import FUNDING
+from exchange.model.store.namespaces import FUNDING
 from tests.cli.conftest import Exctl, forked, run
 
 EVERYTHING = """

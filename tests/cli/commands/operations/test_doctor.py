@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from exchange.config.node_config import OuchConfig
-from exchange.rpc.access.identities import CONSUMERS
+from exchange.model.store.namespaces import CONSUMERS
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import venue
 from tests.shard_rig import sharded

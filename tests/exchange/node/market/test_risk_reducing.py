@@ -13,8 +13,9 @@ from exchange.api.v1.risk_service_pb2 import Restriction
 from exchange.client import kill_target
 from exchange.config.node_config import OuchConfig
 from exchange.model.enums import KillScope, Phase, Standing
+from exchange.model.store.namespaces import KEYS
 from exchange.node.market import host
-from exchange.rpc.access.identities import KEYS, Credential
+from exchange.rpc.access.identities import Credential
 from exchange.rpc.access.kyc_status import find_account
 from storage.data_directory import DataDirectory
 from tests.binance_rig import ETH, futures_venue

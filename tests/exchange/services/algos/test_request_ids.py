@@ -10,8 +10,8 @@ import pytest
 
 from exchange.client import AsyncClient, OutcomeUnknownError, instrument
 from exchange.client.errors import Fault
+from exchange.model.store.namespaces import PARENTS
 from exchange.services.algos import servicer
-from exchange.services.algos.desk import PARENTS
 from tests.exchange.services.algos.rig import Algos, position
 from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import venue

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.api.v1.clearing_service_pb2 import DepositoryAdvice
 from exchange.client import new_id
-from exchange.services.clearing.requests import NAMESPACE
+from exchange.model.store.namespaces import CLEARING_REQUESTS as NAMESPACE
 from tests.exchange.services.clearing.rig import confirmation
 from tests.waiting import eventually
 

@@ -10,8 +10,8 @@ from exchange.feeds.market.public_market import MarketImage
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import CreateAccount
 from exchange.model.money.perpetual import MarginTier, MoveMargin, PerpetualTerms, SetPerpetual
+from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import PutRecord
-from exchange.model.store.shards import SUB_ACCOUNTS
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from exchange.services.audit.records import event_records
 from exchange.services.history.sql import Selection, database

@@ -14,6 +14,7 @@ import msgspec
 
 from exchange.client import ClientError, NotFoundError
 from exchange.errors import ClientFault
+from exchange.model.store.namespaces import COUNTDOWNS as NAMESPACE
 from exchange.model.units import NS_PER_MS
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.runtime import Permission, Principal, Shard
@@ -24,7 +25,6 @@ from exchange.services.web.binance.selection import OneSymbol
 from exchange.services.web.problems import RETRIED, Problem, problem_of
 from exchange.services.web.trading.account import own_account
 
-NAMESPACE = "web.countdown"
 COUNTDOWN_MAX_MS = 86_400_000
 CHECK_S = 0.25
 RETRY_MS = 5000

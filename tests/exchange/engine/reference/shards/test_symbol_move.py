@@ -22,8 +22,9 @@ from exchange.model.money.risk_command import (
     Unrestrict,
 )
 from exchange.model.orders.retirement import IdWindow, SetIdWindow
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import DeleteRecord, PutRecord
-from exchange.model.store.shard_transfer import PARCELS, ExportSymbol, ImportSymbol, SetShardNumber
+from exchange.model.store.shard_transfer import ExportSymbol, ImportSymbol, SetShardNumber
 from exchange.model.units import CASH_SCALE
 from tests import recorder
 from tests.exchange.engine.reference.shards.shard_engines import Shard

@@ -1,0 +1,157 @@
+"""The registry of replicated records. Each constant is a namespace, as a plain string.
+
+The mirror, the disk reserve, the backup cut, the readers and the manual's table follow from these
+rows. The table includes each row's docstring. Any other namespace is free for the venue's own use.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, Flag, auto
+from typing import NamedTuple
+
+
+class IfUnreadable(Enum):
+    """What follows from a record that is damaged or of a newer version."""
+
+    REFUSED = "what depends on it is refused"
+    CLOSED = "its guard fails closed"
+    STOPS = "its service stops"
+    SKIPPED = "it is left out"
+    OPAQUE = "its value is not decoded"
+
+
+class Trait(Flag):
+    """How a namespace is treated beyond its own log."""
+
+    MIRRORED = auto()  # copied from the home shard to all others, in the order of the rows
+    IN_CUT = auto()  # the backup of a sharded venue is cut before an effect that lacks its cause
+    FULL_PUT = auto()  # every write passes the disk reserve: it is part of a stop, logon or upkeep
+    FULL_STOP = auto()  # a write passes it if `risk_reducing.py` finds that it serves a stop
+    FULL_DELETE = auto()  # every deletion passes it
+
+
+class Namespace(NamedTuple):
+    """`owner` is a service, "node" or "exctl". `version` is the newest known `format`."""
+
+    owner: str
+    if_unreadable: IfUnreadable
+    traits: Trait
+    version: int
+
+
+REFUSED, CLOSED, STOPS, SKIPPED, OPAQUE = IfUnreadable
+MIRRORED, IN_CUT, FULL_PUT, FULL_STOP, FULL_DELETE = Trait
+_NONE, _REVOCABLE = Trait(0), MIRRORED | FULL_STOP | FULL_DELETE
+REGISTRY: dict[str, Namespace] = {}
+
+
+def _add(name: str, owner: str, read: IfUnreadable, traits: Trait = _NONE, version: int = 1) -> str:
+    REGISTRY[name] = Namespace(owner, read, traits, version)
+    return name
+
+
+def declared(name: str) -> Namespace:
+    """A namespace's row, or the defaults for one outside the registry."""
+    return REGISTRY.get(name) or Namespace("", REFUSED, _NONE, 1)
+
+
+def with_trait(trait: Trait) -> tuple[str, ...]:
+    """The namespaces with a trait."""
+    return tuple(name for name, row in REGISTRY.items() if trait in row.traits)
+
+
+MAP = _add("shard.map", "node", REFUSED, MIRRORED | IN_CUT)
+SYMBOLS = _add("shard.symbol", "node", REFUSED, MIRRORED | IN_CUT)
+SELF = _add("shard.self", "node", REFUSED, IN_CUT)
+CONTROLS = _add("shard.control", "node", REFUSED, FULL_PUT)
+"""The last market-wide halt or kill switch of each scope. Repeating the command replaces it."""
+COPIED = _add("shard.copied", "mirror", CLOSED, FULL_PUT)
+COMPARED = _add("shard.compared", "mirror", REFUSED, FULL_PUT)
+"""On the home shard, by shard: the newest fork of home since which their accounts were compared."""
+TAKING_BACK = _add("shard.taking-back", "mirror", STOPS)
+"""On the home shard, while it gets lost accounts back from a shard: how many it had kept."""
+OUTBOX = _add("shard.outbox", "shards", REFUSED, IN_CUT)
+"""On the debited shard: a Debit under `MEMBER/ACCOUNT/VERSION`, until its credit is confirmed."""
+INBOX = _add("shard.inbox", "shards", REFUSED, IN_CUT)
+"""On the credited shard: the version of the last Debit credited, under `SHARD/MEMBER/ACCOUNT`."""
+SENT = _add("shard.sent", "shards", REFUSED)
+"""A Total under `SHARD/MEMBER/ACCOUNT/ASSET`, where SHARD is the other. From rules version 10."""
+RECEIVED = _add("shard.received", "shards", REFUSED, IN_CUT)
+"""As `shard.sent`, in place of `shard.inbox`. After a fork, their difference is what was lost."""
+DRIFT = _add("shard.drift", "shards", REFUSED)
+"""On the home shard: the Drift of a move, under `SYMBOL/NUMBER/MEMBER/ACCOUNT/ASSET`."""
+REPAIRED = _add("shard.repaired", "shards", REFUSED)
+"""The base units that a shard has added to a position, under `SYMBOL/NUMBER/MEMBER/ACCOUNT`."""
+PROBLEMS = _add("shard.problem", "shards", REFUSED)
+"""On the home shard: a Problem that the `shards` service cannot repair by itself."""
+MOVES = _add("shard.move", "shards", REFUSED, IN_CUT)
+"""On the home shard: the last Move of each symbol."""
+STEPS = _add("shard.step", "shards", REFUSED, IN_CUT)
+"""On both shards of a move: the last Step of each symbol there."""
+PARCELS = _add("shard.parcel", "shards", OPAQUE, IN_CUT)
+"""A symbol in transit, under `PARCEL/NUMBER`. The engine checks it at the import."""
+
+USERS = _add("auth.user", "identity", REFUSED, _REVOCABLE)
+SUB_ACCOUNTS = _add("auth.sub_accounts", "identity", REFUSED, MIRRORED)
+KEYS = _add("auth.key", "identity", REFUSED, _REVOCABLE)
+SESSIONS = _add("auth.session", "identity", REFUSED, _REVOCABLE)
+INVITATIONS = _add("auth.invitation", "identity", REFUSED, FULL_DELETE)
+APPROVALS = _add("auth.approval", "identity", REFUSED)
+INHERITED = _add("auth.inherited_stops", "node", REFUSED, FULL_PUT)
+"""True under the key of a stop, restriction or runaway limit that came from the main account."""
+POLICIES = _add("auth.policy", "node", CLOSED, MIRRORED)
+"""Admins change these only by their RPCs, each of which also repairs its record."""
+GATES = _add("kyc.status", "identity", CLOSED, MIRRORED | FULL_STOP)
+"""If unreadable, the account cannot withdraw and is suspended, until `exctl kyc decide`."""
+PARTIES = _add("parties", "identity", OPAQUE, MIRRORED)
+"""Says whether the identity service holds party data. The data itself is not in the log."""
+BROKER_LIMITS = _add("identity.broker_limits", "identity", REFUSED)
+
+HISTORIES = _add("history", "node", SKIPPED)
+"""Each Fork, under its `first_seq` in 20 digits. If unreadable, event streams from before it are
+refused, and no service process starts."""
+FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
+"""If unreadable, lists of earlier trades and ledger entries are refused, and order reports show the
+next terms. Delete it: a rewrite would extend the terms to the time of the rewrite."""
+OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, FULL_PUT)
+"""If unreadable, the session cannot be resumed. Log in to a new one."""
+SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, FULL_PUT)
+"""Lists each member's session scopes, under `MEMBER_ID/SCOPE`."""
+LEASES = _add("runtime.lease", "node", CLOSED, FULL_PUT | FULL_DELETE)
+"""If unreadable, it counts as held, and expires."""
+CONSUMERS = _add("runtime.consumer", "node", CLOSED, FULL_PUT | FULL_DELETE)
+"""Positions, which let retention free space. An unreadable one keeps every event."""
+REBUILDS = _add("runtime.rebuild", "exctl", OPAQUE)
+KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, FULL_PUT)
+"""The destination of the sink's position. If unreadable, a new copy may start at event 1."""
+
+PARENTS = _add("algos.parents", "algos", STOPS, FULL_STOP)
+DESIGNATIONS = _add("algos.designations", "algos", STOPS)
+BREACHES = _add("algos.breaches", "algos", CLOSED, FULL_PUT)
+"""If unreadable, the hosted maker does not quote."""
+CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
+CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
+"""Each shard's rules version. No event says under which one a market started."""
+ASSETS = _add("funding.asset", "funding", REFUSED, FULL_STOP)
+MARKS = _add("funding.mark", "funding", STOPS, FULL_STOP)
+INDICES = _add("marketdata.index", "marketdata", SKIPPED)
+ADJUSTMENTS = _add("marketdata.adjustment", "marketdata", SKIPPED)
+"""If unreadable, adjusted candles and history are refused. Each write adjusts the trades so far."""
+CASE_STEPS = _add("surveillance.cases", "surveillance", REFUSED)
+OWNERS = _add("surveillance.owners", "surveillance", SKIPPED)
+INSIDERS = _add("surveillance.insiders", "surveillance", SKIPPED)
+ISSUER_NEWS = _add("surveillance.announcements", "surveillance", SKIPPED)
+ANNOUNCEMENTS = _add("announcement", "web", SKIPPED)
+COUNTDOWNS = _add("web.countdown", "web", CLOSED, FULL_PUT | FULL_DELETE)
+"""If unreadable, it counts as run out, so the orders are canceled."""
+LISTEN_KEYS = _add("web.listen_key", "web", SKIPPED, FULL_DELETE)
+ORDER_LISTS = _add("web.order_list", "web", SKIPPED)
+
+SETTINGS = _add("venue.settings", "exctl", REFUSED)
+LISTINGS = _add("venue.listing", "exctl", REFUSED)
+FUNDING = _add("venue.funding", "exctl", REFUSED)
+"""Opening balances under `MEMBER/ACCOUNT/deposits/ASSET` or `MEMBER/ACCOUNT/positions/SYMBOL`: the
+amount, or empty while it is being booked."""
+STAGED = _add("venue.demo", "exctl", OPAQUE)
+
+SHARED_NAMESPACES = with_trait(MIRRORED)
