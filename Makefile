@@ -161,10 +161,9 @@ $(BIOME): | $(STAMP)
 warnings: $(STAMP) ## fail where g++ warns of the native sources, as strict as it can be
 	@command -v g++ >/dev/null || { echo "make warnings: left out, there is no g++"; exit 0; }; \
 	include=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_paths()["include"])'); \
-	printf '%s\n' engine feeds fix gateway model services/runtime sim | xargs -P 2 -I ROOM g++ -std=c++20 -fsyntax-only \
+	find exchange -name '*.cpp' | sort | xargs -P 2 -n 1 g++ -std=c++20 -fsyntax-only \
 	  -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -isystem "$$include" \
-	  -Iexchange/ROOM/native/src -Iexchange/model/native/src -Iexchange/include \
-	  exchange/ROOM/native/src/module.cpp
+	  -Iexchange/include -Iexchange/engine/native/src -Iexchange/native/src
 
 ##@ Generate
 .PHONY: proto

@@ -1,4 +1,4 @@
-"""The native engine and codec as optional extensions; everything else stands in pyproject.toml.
+"""The two optional extensions: the engine, and all other native code. The rest is pyproject.toml.
 
 Where they cannot be built (no C++20 compiler, no Python headers) the installation goes on without
 them and the node runs the reference engine and the Python codec, which give the same bytes.
@@ -9,9 +9,12 @@ from __future__ import annotations
 import os
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
@@ -20,17 +23,10 @@ from setuptools.errors import CompileError, LinkError
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from exchange.model.built_from import sources_id
+from exchange.native.built_from import sources_id
 
 SANITIZE = os.environ.get("LOCKSTEP_SANITIZE", "") == "1"
-SHARED = Path("exchange/include")
-ENGINE = Path("exchange/engine/native/src")
-SCAN = Path("exchange/model/native/src")
-CODEC = Path("exchange/gateway/native/src")
-FIX = Path("exchange/fix/native/src")
-SELECT = Path("exchange/feeds/native/src")
-SIM = Path("exchange/sim/native/src")
-FOLD = Path("exchange/services/runtime/native/src")
+ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core` or `_auxiliary`
 OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
 FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wno-all"]  # see `make warnings`
 BY_MOVES = "unrolled_loop:1024:noalign,libcall:-1:noalign"
@@ -73,11 +69,14 @@ class BuildTuned(build_ext):
         if self._takes(TUNED):
             for one in self.extensions:
                 one.extra_compile_args = TUNED + one.extra_compile_args
-        if OPTIMIZE != "-O0" and not SANITIZE and self._takes(QUICK_BUILD):
-            engine = self.extensions[0]
-            engine.extra_compile_args += QUICK_BUILD
-            engine.extra_link_args += engine.extra_compile_args
-        self.parallel = self.parallel or os.cpu_count()
+        has_engine = ENGINE in self.extensions
+        if has_engine and OPTIMIZE != "-O0" and not SANITIZE and self._takes(QUICK_BUILD):
+            ENGINE.extra_compile_args += QUICK_BUILD
+            ENGINE.extra_link_args += ENGINE.extra_compile_args
+        self.parallel = self.parallel or os.cpu_count() or 1
+        # The engine takes longest, so it keeps one core until it is built.
+        self._free_cores = threading.Semaphore(self.parallel - has_engine)
+        self.compiler.compile = partial(self._compile_units, self.compiler.compile)
         self._began, self._built = time.monotonic(), []
         with ThreadPoolExecutor(1) as pool:
             build = pool.submit(super().build_extensions)
@@ -92,8 +91,23 @@ class BuildTuned(build_ext):
         except Exception:
             self._report(f"could not build {ext.name}")
             raise
+        finally:
+            if ext is ENGINE:
+                self._free_cores.release()
         self._built.append(ext.name)
         self._report(f"built {ext.name}")
+
+    def _compile_units(self, compile_all: Any, sources: list[str], **options: Any) -> list[str]:
+        """Setuptools would compile the units of one extension one after another."""
+
+        def compile_one(source: str) -> list[str]:
+            with self._free_cores:
+                return compile_all([source], **options)
+
+        if sources == ENGINE.sources:
+            return compile_all(sources, **options)
+        with ThreadPoolExecutor(self.parallel) as pool:
+            return [made for objects in pool.map(compile_one, sources) for made in objects]
 
     def _report(self, text: str) -> None:
         """The Makefile shows the lines with this prefix."""
@@ -122,12 +136,13 @@ class BuildWithProtos(build_py):
             self.copy_tree("proto", str(Path(self.build_lib, "exchange/api/proto")))
 
 
-def extension(name: str, *folders: Path) -> Extension:
-    """The module of the first folder; it includes headers of all."""
-    identity = sources_id(str(folder.relative_to("exchange")) for folder in folders)
+def extension(name: str, own: str) -> Extension:
+    """The module of a folder below `exchange/`, each .cpp file of which is a translation unit."""
+    identity = sources_id([own, "include"])
+    folders = [Path("exchange", own), Path("exchange/include")]
     return Extension(
         name,
-        sources=[str(folders[0] / "module.cpp")],
+        sources=sorted(str(path) for path in folders[0].rglob("*.cpp")),
         depends=[
             "setup.py",
             *sorted(str(path) for folder in folders for path in folder.rglob("*.hpp")),
@@ -141,15 +156,10 @@ def extension(name: str, *folders: Path) -> Extension:
     )
 
 
+ENGINE = extension("exchange.engine.native._core", "engine/native/src")
+AUXILIARY = extension("exchange.native._auxiliary", "native/src")
+
 setup(
     cmdclass={"build_ext": BuildTuned, "build_py": BuildWithProtos},
-    ext_modules=[
-        extension("exchange.engine.native._core", ENGINE, SHARED),
-        extension("exchange.model.native._scan", SCAN, SHARED),
-        extension("exchange.gateway.native._codec", CODEC, SHARED),
-        extension("exchange.fix.native._tagvalue", FIX),
-        extension("exchange.feeds.native._select", SELECT),
-        extension("exchange.sim.native._calls", SIM, SCAN, SHARED),
-        extension("exchange.services.runtime.native._fold", FOLD, SCAN, SHARED),
-    ],
+    ext_modules=[one for one in (ENGINE, AUXILIARY) if one.name.endswith(ONLY)],
 )

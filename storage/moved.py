@@ -242,7 +242,9 @@ MOVED = {
     "exchange.engine.reference.terms_ladder": "exchange.engine.reference.orders.terms_validation",
     "exchange.fail_stop": "exchange.node.process.fail_stop",
     "exchange.feeds.indices:NAMESPACE": f"{_NAMESPACES}:INDICES",
+    "exchange.feeds.native:NATIVE": "exchange.native.topics:FEEDS",
     "exchange.feeds.turns": "exchange.feeds.read_scheduler",
+    "exchange.fix.native:NATIVE": "exchange.native.topics:FIX",
     "exchange.gateway.access": "exchange.rpc.access",
     "exchange.gateway.access.certificate_end": "exchange.rpc.access.certificate_expiry",
     "exchange.gateway.access.connection_end": "exchange.rpc.access.disconnect",
@@ -276,6 +278,7 @@ MOVED = {
         "exchange.rpc.market_data.reference_data_servicer"
     ),
     "exchange.gateway.services.trading_status": "exchange.rpc.market_data.trading_status",
+    "exchange.gateway.session.codec_choice:NATIVE_SOURCES": "exchange.native.topics:SOURCES",
     "exchange.gateway.session.command_count": "exchange.rpc.translate.command_count",
     "exchange.gateway.session.order_codec": "exchange.rpc.translate.order_codec",
     "exchange.gateway.session.order_session:CLOSE_AGAIN_S": (
@@ -300,6 +303,8 @@ MOVED = {
         _NAMESPACES
     ),
     "exchange.model.shards:SUB_ACCOUNTS SYMBOLS": _NAMESPACES,
+    "exchange.model.built_from": "exchange.native.built_from",
+    "exchange.model.native": "exchange.native",
     "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node SWITCH_INTERVAL_S": (
         "exchange.node.composition"
     ),
@@ -367,6 +372,7 @@ MOVED = {
     "exchange.services.surveillance.monitoring.monitor:MATCHED_NS TYPICAL_ORDERS": (
         "exchange.services.surveillance.monitoring.tracker"
     ),
+    "exchange.services.runtime.native": "exchange.native.topics",
     "exchange.services.web.binance.account:MyTrades my_trades": (
         "exchange.services.web.binance.history"
     ),
@@ -440,6 +446,7 @@ MOVED = {
     "exchange.services.web.trading.lists:place_former_oco place_oco place_oto place_otoco": (
         "exchange.services.web.binance.order_lists"
     ),
+    "exchange.sim.native:EXTENSION SOURCES": "exchange.native.topics",
     "exchange.superseded": "exchange.node.data.superseded",
     "replication.errands": "replication.background_io",
 }

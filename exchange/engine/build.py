@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import importlib.util
 from functools import cache
 
 from exchange.engine.port import ENGINE_NAMES, REFERENCE, Engine
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import OperatorFault
-from exchange.model.built_from import OLD, is_stale
+from exchange.native.built_from import load_fresh, why_absent
 
 AUTO = "auto"
 EXTENSION = "exchange.engine.native._core"
 NATIVE_SOURCES = ("engine/native/src", "include")
 BUILT_ENGINES: tuple[str, ...] = tuple(
-    name
-    for name in ENGINE_NAMES
-    if name == REFERENCE or importlib.util.find_spec(EXTENSION) is not None
+    name for name in ENGINE_NAMES if name == REFERENCE or not why_absent(EXTENSION)
 )
 """Names of the engines that this installation can run, the reference engine first."""
 
@@ -56,6 +53,4 @@ def _native_engine() -> Engine:
 @cache
 def native_is_stale() -> bool:
     """Whether the native engine was built from other sources; they are read once a process."""
-    from exchange.engine.native import _core  # noqa: PLC0415 - not built everywhere
-
-    return is_stale(getattr(_core, "SOURCES_ID", OLD), NATIVE_SOURCES)
+    return not why_absent(EXTENSION) and load_fresh(EXTENSION, NATIVE_SOURCES) is None

@@ -12,7 +12,7 @@ import zlib
 from datetime import UTC, datetime
 from functools import lru_cache
 
-from exchange.fix.native import NATIVE
+from exchange.native.topics import FIX as NATIVE
 
 FIX42 = "FIX.4.2"
 FIX44 = "FIX.4.4"

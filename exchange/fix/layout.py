@@ -12,7 +12,7 @@ from enum import IntEnum
 from functools import partial
 from typing import NamedTuple
 
-from exchange.fix.native import NATIVE
+from exchange.native.topics import FIX as NATIVE
 
 Writer = Callable[..., str | None]
 """Takes the message, price decimals, price offset, quantity decimals, then any arguments."""

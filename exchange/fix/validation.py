@@ -20,8 +20,8 @@ from exchange.fix.codec import (
     timestamp_ns,
     whole_number,
 )
-from exchange.fix.native import NATIVE
 from exchange.fix.tags import NAMES, Tag, named
+from exchange.native.topics import FIX as NATIVE
 
 GROUP_ENTRIES_MAX = 1000
 

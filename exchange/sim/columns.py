@@ -71,7 +71,7 @@ class Table:
         return times
 
     def commands(self, log: Log) -> list[Column]:
-        """The columns in the order of native/src/rows.hpp. Creates members once all is valid."""
+        """The columns in the order of the native rows.hpp. Creates members once all is valid."""
         action = self._coded("action", partial(a.word, "action", Action), Action.NEW)
         kinds = action.values.astype(np.int8)[action.codes]
         is_new, is_priced = kinds == Action.NEW.value, kinds != Action.CANCEL.value

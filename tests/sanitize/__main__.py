@@ -1,7 +1,7 @@
 """`python -m tests.sanitize` (`make sanitize`): the native tests on extensions watching themselves.
 
     python -m tests.sanitize                  all native tests, golden sessions, some fuzz
-    python -m tests.sanitize --short          one or two test files per extension, with a fixed seed
+    python -m tests.sanitize --short          one or two test files per module, with a fixed seed
     python -m tests.sanitize --build-only
     python -m tests.sanitize PYTEST-ARGUMENT  something else, `-k capture` for one
 

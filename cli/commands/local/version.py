@@ -25,8 +25,8 @@ def version(app: App) -> None:
     from cli.inspection.cluster_view import ask_all
     from exchange import __version__
     from exchange.client.cluster_view import rules_of
-    from exchange.model.built_from import why_absent
     from exchange.model.versions.rules_version import NEWEST_RULES
+    from exchange.native.built_from import why_absent
 
     view = app.drive(lambda: ask_all(app.connection))
     node = view.foremost
@@ -38,7 +38,7 @@ def version(app: App) -> None:
         "python": platform.python_version(),
         "abi": sysconfig.get_config_var("SOABI"),
         "native_engine": why_absent("exchange.engine.native._core") or "built",
-        "native_codec": why_absent("exchange.gateway.native._codec") or "built",
+        "native_codec": why_absent("exchange.native._auxiliary") or "built",
         "engine": node.engine if node else None,
         "codec": node.codec if node else None,
         "server_version": node.version if node else None,

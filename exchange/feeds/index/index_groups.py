@@ -24,9 +24,7 @@ from exchange.feeds.index.index_keys import KEY, KEY_OWNER_BYTES, index_keys, ra
 from exchange.feeds.index.ports import EventStore, IndexKeys
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import NATIVE_SCAN
-
-if NATIVE_SCAN:
-    from exchange.model.native import _scan
+from exchange.native.topics import SCAN
 
 GROUP_BYTES = 1900
 """Most bytes of a group. LMDB gives a longer value pages of its own."""
@@ -41,7 +39,7 @@ Stored = tuple[int, bytes, bytes]
 def grouped(batches: Sequence[EventBatch], group_bytes: int) -> list[Stored]:
     """The index records of consecutive batches; with `group_bytes` 0, one for each key."""
     raws = tuple(batch.raw for batch in batches)
-    found = _scan.index_rows(raws, group_bytes) if NATIVE_SCAN else None
+    found = SCAN.index_rows(raws, group_bytes) if NATIVE_SCAN else None
     if found is None:
         return grouped_plain(batches, group_bytes)
     return found + [

@@ -12,6 +12,7 @@ from exchange.engine.reference.snapshot.canonical import decode_state
 from exchange.model.batches.batch import EventBatch, raws_of
 from exchange.model.enums import OrdStatus
 from exchange.model.layout import CodecError
+from exchange.native.topics import SCAN
 
 NEEDS_NATIVE = "needs the native extension: install a C++20 compiler and rebuild Lockstep"
 
@@ -75,9 +76,7 @@ class OrderQueues:
     """All level 3 books. Requires `NATIVE_SCAN`."""
 
     def __init__(self) -> None:
-        from exchange.model.native import _scan  # noqa: PLC0415 - an optional extension
-
-        self._native = _scan.Queues()
+        self._native = SCAN.Queues()
 
     def apply(self, batch: EventBatch) -> bytes:
         """Fold a batch and return its packed changes."""

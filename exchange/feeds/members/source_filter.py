@@ -11,10 +11,10 @@ from __future__ import annotations
 import struct
 
 from exchange.feeds.members.forced_orders import FORCED_SOURCES
-from exchange.feeds.native import NATIVE
 from exchange.model.batches.excerpt import Excerpt
 from exchange.model.event import Accepted, Canceled, Expired, Trade, Triggered
 from exchange.model.wire.records import EVENT_KIND
+from exchange.native.topics import FEEDS as NATIVE
 
 _HEAD = struct.Struct("<QHB")
 _SEQ_BYTES = 8

@@ -1,1 +1,1 @@
-"""The codec of the order session in C++."""
+"""The Python side of the native order codec."""

@@ -12,11 +12,11 @@ from array import array
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.directory import Directory
-from exchange.gateway.native._codec import Codec
 from exchange.model.batches.batch import Outcome
 from exchange.model.batches.excerpt import Excerpt
 from exchange.model.market.instrument import Instrument
 from exchange.model.reject import TEXT
+from exchange.native.topics import CODEC
 from exchange.rpc.translate.field_checks import check_count
 from exchange.rpc.translate.order_codec import (
     NATIVE,
@@ -131,8 +131,8 @@ class NativeOrderCodec:
         self._named_count = directory.named_count
 
 
-def _codec_with_reasons() -> Codec:
-    codec = Codec()
+def _codec_with_reasons() -> CODEC.Codec:
+    codec = CODEC.Codec()
     for reason, text in TEXT.items():
         codec.reason(int(reason), text)
     return codec

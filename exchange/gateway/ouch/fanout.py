@@ -8,6 +8,7 @@ from typing import Protocol
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch.reports import CANCEL_CODES, DAY_END, Reports
 from exchange.model.batches.batch import EventBatch
+from exchange.native.topics import CODEC
 
 
 class Receiver(Protocol):
@@ -20,8 +21,6 @@ class Receiver(Protocol):
 Login = tuple[int, Callable[[bytes], bytes], Receiver]
 """What the native pass needs: the member, `Reports.template`, and whom it answers for."""
 
-_Pass = Callable[[bytes, dict[bytes, list[Login]], bytes], list[tuple[Receiver, bytes | None, int]]]
-
 
 class Fanout:
     """The live connections. Event loop thread only."""
@@ -31,11 +30,7 @@ class Fanout:
         self._reports: dict[Receiver, Reports] = {}
         self._by_prefix: dict[bytes, list[Login]] = {}
         self._adopters: set[Receiver] = set()  # some of their orders lack the prefix
-        self._native: _Pass | None = None
-        if native:
-            from exchange.gateway.native._codec import ouch_fanout  # noqa: PLC0415 - optional
-
-            self._native = ouch_fanout
+        self._is_native = native
 
     def __len__(self) -> int:
         return len(self._reports)
@@ -62,12 +57,12 @@ class Fanout:
             return
         # The templates have the present symbols.
         is_rare = batch.head.first_seq < self._versions.changed_seq or batch.kinds & DAY_END.mask
-        if not self._native or is_rare:
+        if not self._is_native or is_rare:
             self._send_each(batch, list(self._reports))
             return
         adopters = self._adopters
         others = list(adopters)
-        for receiver, packets, count in self._native(batch.raw, self._by_prefix, CANCEL_CODES):
+        for receiver, packets, count in CODEC.ouch_fanout(batch.raw, self._by_prefix, CANCEL_CODES):
             if receiver in adopters:
                 continue
             if packets is None:

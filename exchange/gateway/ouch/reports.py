@@ -28,6 +28,7 @@ from exchange.model.orders.order_record import ORDER_STATE
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import NS_PER_S
 from exchange.model.wire.codec import event_at, event_spans
+from exchange.native.topics import CODEC
 
 _IGNORED = frozenset({R.DUPLICATE_CL_ORD_ID, R.UNKNOWN_ORDER, R.TOO_LATE})
 """OUCH does not answer a used token, or a request about an order that is gone."""
@@ -60,11 +61,7 @@ class Reports:
         self.replaced, self.adopted = Replaced(), Adopted([], 0, [])
         self.template = lru_cache(TEMPLATES)(self._template)
         self.is_strict, self.days_since = False, 0
-        self._native, self._seq = None, 0
-        if native:
-            from exchange.gateway.native._codec import ouch_reports  # noqa: PLC0415 - optional
-
-            self._native = ouch_reports
+        self._native, self._seq = CODEC.ouch_reports if native else None, 0
 
     def packets(self, batch: EventBatch) -> list[bytes]:
         """The login's packets of a batch, in order."""

@@ -23,6 +23,7 @@ from exchange.model.notation.nasdaq_limits import PRICE_UNIT, price_refusal
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import NS_PER_S
 from exchange.model.wire.codec import encode_command
+from exchange.native.topics import CODEC
 
 UNSUPPORTED = int(OrderFlag.TRIGGER_ON_MARK | OrderFlag.TRIGGER_ON_INDEX)
 """Flags that every rules version rejects, so that an unknown display gets a numbered answer."""
@@ -68,11 +69,7 @@ class Requests:
         self.shapes: set[Shape] = set()
         self._cancels = itertools.count(1)
         self.template = lru_cache(TEMPLATES)(self._template)
-        self._native = None
-        if native:
-            from exchange.gateway.native._codec import ouch_orders  # noqa: PLC0415 - optional
-
-            self._native = ouch_orders
+        self._native = CODEC.ouch_orders if native else None
 
     def orders(self, data: bytes | bytearray, limit: int) -> tuple[int, bytes, int]:
         """Natively frame the plain limit orders that `data` starts with: bytes, records, count."""

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-import importlib.util
 import logging
-from functools import cache
 
 from exchange.errors import OperatorFault
-from exchange.model.built_from import OLD, is_stale
+from exchange.gateway.native.codec import NativeOrderCodec
+from exchange.native.built_from import why_absent
+from exchange.native.topics import CODEC, EXTENSION
 from exchange.rpc.translate.order_codec import NATIVE, PYTHON, OrderCodec, PythonOrderCodec
 
 log = logging.getLogger("lockstep.gateway")
 
 AUTO = "auto"
-_EXTENSION = "exchange.gateway.native._codec"
-NATIVE_SOURCES = ("gateway/native/src", "include")
-BUILT_CODECS: tuple[str, ...] = (
-    (PYTHON,) if importlib.util.find_spec(_EXTENSION) is None else (PYTHON, NATIVE)
-)
+BUILT_CODECS: tuple[str, ...] = (PYTHON,) if why_absent(EXTENSION) else (PYTHON, NATIVE)
 """Names of the codecs that this installation can run, the Python codec first."""
 
 
@@ -38,21 +34,8 @@ def build_codec(name: str) -> OrderCodec:
     log.info("order codec: %s", chosen)
     if chosen == PYTHON:
         return PythonOrderCodec()
-    return _native_codec()
-
-
-def _native_codec() -> OrderCodec:
-    from exchange.gateway.native.codec import NativeOrderCodec  # noqa: PLC0415 - not always built
-
-    if _native_is_stale():
+    if CODEC is None:
         raise OperatorFault(
             "the native codec was built from other sources than those here: run `make setup`"
         )
     return NativeOrderCodec()
-
-
-@cache
-def _native_is_stale() -> bool:
-    from exchange.gateway.native import _codec  # noqa: PLC0415 - not always built
-
-    return is_stale(getattr(_codec, "SOURCES_ID", OLD), NATIVE_SOURCES)

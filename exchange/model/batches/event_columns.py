@@ -17,6 +17,7 @@ from exchange.model.batches import event_scan
 from exchange.model.batches.batch import EventBatch, raws_of
 from exchange.model.layout import FIXED_CODES, STRING_MAX, WIDE_CODES, Layout
 from exchange.model.wire.records import EVENT_KIND, EVENTS
+from exchange.native.topics import SCAN
 
 HEAD = {"seq": "u64", "ts_ns": "u64", "log_index": "u64", "command_no": "u32", "kind": "u8"}
 """Columns that every event has."""
@@ -88,9 +89,7 @@ def columns(
     plan = _plan(classes, names)
     buffers = None
     if event_scan.NATIVE_SCAN and plan.steps is not None:
-        from exchange.model.native import _scan  # noqa: PLC0415 - an optional extension
-
-        buffers = _scan.columns(raws_of(batches), plan.steps, plan.widths)
+        buffers = SCAN.columns(raws_of(batches), plan.steps, plan.widths)
     if buffers is None:
         buffers = _decoded(batches, classes, names, plan.types)
     return {

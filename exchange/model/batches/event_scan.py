@@ -14,7 +14,6 @@ from typing import Final, NamedTuple, Protocol
 import msgspec
 import xxhash
 
-from exchange.model.built_from import OLD, is_stale
 from exchange.model.event import (
     Accepted,
     Canceled,
@@ -40,14 +39,9 @@ from exchange.model.money.risk_event import (
 )
 from exchange.model.wire.codec import EventRecord
 from exchange.model.wire.records import EVENT_KIND, EVENTS
+from exchange.native.topics import SCAN
 
-try:
-    from exchange.model.native import _scan
-except ImportError:  # an optional extension: the plain functions answer
-    NATIVE_SCAN = False
-else:  # one that is older than its sources is left alone
-    NATIVE_SCAN = not is_stale(getattr(_scan, "SOURCES_ID", OLD), ("model/native/src", "include"))
-
+NATIVE_SCAN = SCAN is not None
 
 _OfTwo = Trade | TradeBusted | TradeCorrected
 _OfOwner = (
@@ -162,13 +156,13 @@ def kinds_of(*events: type) -> Kinds:
 
 def scanned_kinds(batch: Events) -> int:
     """`overview(batch).kinds` from the record heads alone; 0 if the scanner cannot tell."""
-    found = _scan.kinds(batch.raw) if NATIVE_SCAN else None
+    found = SCAN.kinds(batch.raw) if NATIVE_SCAN else None
     return int.from_bytes(found or b"", "little")
 
 
 def overview(batch: Events) -> Overview:
     """What the feeds ask of every batch; `EventBatch.overview` keeps it."""
-    found = _scan.overview(batch.raw) if NATIVE_SCAN else None
+    found = SCAN.overview(batch.raw) if NATIVE_SCAN else None
     if found is None:
         return overview_plain(batch)
     kinds, counts, concerned, sums = found
@@ -191,7 +185,7 @@ def newest_first(batch: Events, wanted: Kinds) -> Iterator[EventRecord]:
 
 
 def _made(batch: Events, wanted: Kinds, step: int) -> Iterator[EventRecord]:
-    found = _scan.select(batch.raw, wanted.flags) if NATIVE_SCAN else None
+    found = SCAN.select(batch.raw, wanted.flags) if NATIVE_SCAN else None
     if found is None:
         yield from select_plain(batch, wanted)[::step]
         return
@@ -201,7 +195,7 @@ def _made(batch: Events, wanted: Kinds, step: int) -> Iterator[EventRecord]:
 
 def count(batch: Events, wanted: Kinds, commands: range) -> int:
     """How many events of the wanted kinds these commands of the entry caused."""
-    found = _scan.select(batch.raw, wanted.flags) if NATIVE_SCAN else None
+    found = SCAN.select(batch.raw, wanted.flags) if NATIVE_SCAN else None
     if found is None:
         return sum(record.command_no in commands for record in select_plain(batch, wanted))
     return sum(command_no in commands for _, command_no, *_ in found)

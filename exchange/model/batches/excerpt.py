@@ -23,9 +23,7 @@ from exchange.model.layout import CodecError
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.wire.codec import BATCH_HEAD_SIZE, EventRecord, decode_batch, encode_event
 from exchange.model.wire.records import EVENTS
-
-if NATIVE_SCAN:
-    from exchange.model.native import _scan
+from exchange.native.topics import SCAN
 
 Print = Trade | TradeBusted | TradeCorrected
 """What stands on the tape of an instrument."""
@@ -89,7 +87,7 @@ def excerpts(
     head, at = batch.head, BATCH_HEAD_SIZE
     for seq in range(head.first_seq, head.last_seq + 1, STRETCH_EVENTS):
         stretch = at, seq, STRETCH_EVENTS
-        found = _scan.excerpts(batch.raw, stretch, by, wanted, from_seq, EXCERPT_EVENTS)
+        found = SCAN.excerpts(batch.raw, stretch, by, wanted, from_seq, EXCERPT_EVENTS)
         if found is None:
             decode_batch(batch.raw)  # says what is wrong
             raise CodecError("an event batch that the native scan does not take")

@@ -14,6 +14,7 @@ from exchange.model.batches.event_scan import NATIVE_SCAN, Events
 from exchange.model.event import LevelChanged
 from exchange.model.layout import CodecError
 from exchange.model.wire.codec import decode_batch, decode_batch_head
+from exchange.native.topics import SCAN
 
 
 class ChangedLevel(NamedTuple):
@@ -101,9 +102,7 @@ class NativeLevelNotes:
     """As LevelNotes, in native code."""
 
     def __init__(self) -> None:
-        from exchange.model.native import _scan  # noqa: PLC0415 - built on some machines only
-
-        self._notes = _scan.Levels()
+        self._notes = SCAN.Levels()
 
     def __len__(self) -> int:
         """As LevelNotes."""

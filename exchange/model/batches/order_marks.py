@@ -9,9 +9,7 @@ from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.event import Accepted, Canceled, Event, Expired, OrderState, TermsChanged, Trade
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.wire.codec import event_at, event_spans
-
-if NATIVE_SCAN:
-    from exchange.model.native import _scan
+from exchange.native.topics import SCAN
 
 PAGE_IDS: Final = 4096
 PAGE_MASK: Final = 0xFFFF_FFFF
@@ -27,7 +25,7 @@ def marked_orders(event: Event) -> list[OrderState]:
 
 def order_marks(batch: bytes) -> list[tuple[int, bytes, bytes]]:
     """For each page: its number, the ids within it (u16) and the offsets of their events (u32)."""
-    found = _scan.order_marks(batch) if NATIVE_SCAN else None
+    found = SCAN.order_marks(batch) if NATIVE_SCAN else None
     return order_marks_plain(batch) if found is None else found
 
 

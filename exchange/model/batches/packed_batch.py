@@ -27,9 +27,7 @@ from typing import Final
 from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.layout import CodecError
 from exchange.model.wire.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE
-
-if NATIVE_SCAN:
-    from exchange.model.native import _scan
+from exchange.native.topics import SCAN
 
 PACKED: Final = 0xFF01
 GROUP: Final = 8
@@ -40,14 +38,14 @@ _RECORD = struct.Struct("<HB")
 
 def pack(raw: bytes) -> bytes:
     """The batch as it is to be stored; itself where nothing packs it."""
-    return (NATIVE_SCAN and _scan.pack(raw)) or raw
+    return (NATIVE_SCAN and SCAN.pack(raw)) or raw
 
 
 def unpack(stored: bytes) -> bytes:
     """The batch of what is stored. Raises CodecError."""
     if int.from_bytes(stored[:2], "little") != PACKED:
         return stored
-    return (NATIVE_SCAN and _scan.unpack(stored)) or unpack_plain(stored)
+    return (NATIVE_SCAN and SCAN.unpack(stored)) or unpack_plain(stored)
 
 
 def unpack_plain(stored: bytes) -> bytes:

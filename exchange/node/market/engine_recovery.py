@@ -10,7 +10,7 @@ from exchange.engine.port import Engine
 from exchange.errors import check
 from exchange.feeds.index.history import History
 from exchange.model.batches.batch import EventBatch
-from exchange.model.built_from import why_absent
+from exchange.native.built_from import why_absent
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.data_directory import DataDirectory
 from storage.errors import LOG_IS_BEHIND

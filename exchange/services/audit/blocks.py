@@ -23,11 +23,11 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.wire.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_at
 from exchange.model.wire.records import EVENT_KIND, EVENTS
+from exchange.native.topics import FOLD
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.audit.merkle import leaf_hash
 from exchange.services.runtime.lookups import account_names
-from exchange.services.runtime.native import FOLD
 
 TRADES = (Trade, TradeBusted, TradeCorrected)
 TRADE_KINDS = frozenset(EVENT_KIND[one] for one in TRADES)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import reduce
 from hashlib import sha256
 
-from exchange.services.runtime.native import FOLD
+from exchange.native.topics import FOLD
 
 HASH_BYTES = 32
 Subtrees = Callable[[int, int], bytes]

@@ -23,9 +23,9 @@ from exchange.model.enums import BreakerScope, InstrumentStatus, Phase
 from exchange.model.event import Event, InstrumentChanged, PhaseChanged
 from exchange.model.market.auction_event import BreakerTripped, Indicative
 from exchange.model.market.instrument import Instrument
-from exchange.model.native import _scan
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
 from exchange.model.wire.codec import EventRecord
+from exchange.native.topics import SCAN
 from exchange.services.itch.config import Content
 from exchange.services.itch.mold import split_messages
 
@@ -109,7 +109,7 @@ class ItchFeed:
 
     def _apply_trading(self, batches: Sequence[EventBatch]) -> Iterator[bytes]:
         """Only the queues change, so a batch needs no more Python."""
-        fold, encode = self._queues.apply, _scan.itch
+        fold, encode = self._queues.apply, SCAN.itch
         for batch in batches:
             messages, unfit = encode(fold(batch), self._table, self._options)
             if unfit:
@@ -140,7 +140,7 @@ class ItchFeed:
         return b"".join((*out, messages))
 
     def _encode(self, changes: bytes) -> tuple[bytes, list[int]]:
-        return _scan.itch(changes, self._table, self._options)
+        return SCAN.itch(changes, self._table, self._options)
 
     def _relist(self, changed: dict[int, Instrument]) -> list[bytes]:
         out = []

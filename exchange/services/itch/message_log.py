@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 
-from exchange.model.native import _scan
+from exchange.native.topics import SCAN
 from exchange.services.itch.mold import HEADER, PAYLOAD_MAX, join_messages, split_messages
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS packets (last INTEGER PRIMARY KEY, first, payload)"
@@ -33,10 +33,10 @@ class MessageLog:
     def append(self, blocks: bytes) -> list[bytes]:
         """Number and keep messages; returns their packets."""
         packets, rows, sequence = [], [], self.next_sequence
-        for count, payload in _scan.split_blocks(blocks, PAYLOAD_MAX) or ():
+        for count, payload in SCAN.split_blocks(blocks, PAYLOAD_MAX) or ():
             packets.append(HEADER.pack(self._name, sequence, count) + payload)
             sequence += count
-        for count, payload in _scan.split_blocks(blocks, _ROW_BYTES) or ():
+        for count, payload in SCAN.split_blocks(blocks, _ROW_BYTES) or ():
             rows.append((self.next_sequence + count - 1, self.next_sequence, payload))
             self.next_sequence += count
         if rows:
@@ -69,6 +69,6 @@ class MessageLog:
             return b""
         _, sequence, count = HEADER.unpack(request)
         messages = self.read(sequence, min(count, _MESSAGES_PER_PACKET_MAX))
-        if parts := _scan.split_blocks(join_messages(messages), PAYLOAD_MAX):
+        if parts := SCAN.split_blocks(join_messages(messages), PAYLOAD_MAX):
             return self.header(sequence, parts[0][0]) + parts[0][1]
         return b""

@@ -12,9 +12,9 @@ from exchange.feeds.market.order_queues import Action, BookChange, unpack_change
 from exchange.feeds.market.public_market import MarketImage
 from exchange.model.batches.batch import EventBatch
 from exchange.model.market.instrument import Instrument
-from exchange.model.native import _scan
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, limits_refusal
 from exchange.model.wire.codec import EventRecord
+from exchange.native.topics import SCAN
 from exchange.services.itch.config import Content
 from exchange.services.itch.feed import Encoding, ItchFeed, stock_of
 
@@ -74,7 +74,7 @@ class SuspendingFeed(ItchFeed):
             return False
         number = instrument.instrument_id
         table = self._table_with(number, stock_of(instrument))
-        if _scan.itch(self._queues.displayed(number), table, self._options)[1]:
+        if SCAN.itch(self._queues.displayed(number), table, self._options)[1]:
             self._suspended[number] = instrument
         return number not in self._suspended
 

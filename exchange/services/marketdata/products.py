@@ -34,9 +34,9 @@ from exchange.model.notation.decimals import INT64_MAX
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.store.namespaces import INDICES
 from exchange.model.store.record_store import RecordChanged, StoredRecord
+from exchange.native.topics import FOLD
 from exchange.services.marketdata.broadcast import Broadcast
 from exchange.services.marketdata.tape import Print, Tape
-from exchange.services.runtime.native import FOLD
 
 log = logging.getLogger("lockstep.marketdata")
 

@@ -21,6 +21,7 @@ from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shards import id_base
 from exchange.model.wire.codec import BatchHead, EventRecord
+from exchange.native.topics import FOLD
 from exchange.services.orders import names, records, runs, trades, undo
 from exchange.services.orders.catalog import Catalog, name_row
 from exchange.services.orders.moves import link
@@ -29,7 +30,6 @@ from exchange.services.orders.paging import Entry
 from exchange.services.orders.records import Record
 from exchange.services.orders.schema import ALIASES, NAMES, PAGES, REFERENCE, RUNS, insert
 from exchange.services.runtime.link.venue_directory import venue_id
-from exchange.services.runtime.native import FOLD
 
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})

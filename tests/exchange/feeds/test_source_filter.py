@@ -10,11 +10,11 @@ from hypothesis import given, settings
 from msgspec.structs import replace
 
 from exchange.feeds.members import executions, source_filter
-from exchange.feeds.native import NATIVE
 from exchange.model import event as e
 from exchange.model.batches.excerpt import By, excerpts
 from exchange.model.command import NewOrder
 from exchange.model.enums import TimeInForce
+from exchange.native.topics import FEEDS as NATIVE
 from tests.effort import often
 from tests.exchange.feeds.market_run import MarketRun, entries
 from tests.exchange.feeds.test_executions import Rig

@@ -20,6 +20,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CancelOrder, CreateInstrument, CreateMember, OpenSession
 from exchange.model.enums import OrderFlag, Side, StpMode
 from exchange.model.wire.codec import encode_command, encode_entry
+from exchange.native.topics import FOLD
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.heads import NotAuthentic
@@ -31,7 +32,6 @@ from exchange.services.orders.lost import Tail
 from exchange.services.orders.schema import ALIASES, NAMES, ORDERS, REVISIONS, RUNS, TABLES, TRADES
 from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
-from exchange.services.runtime.native import FOLD
 from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.bench.compliance_bench import recorded_batches

@@ -63,8 +63,7 @@ def main(arguments: list[str] | None = None) -> int:
 def build(compiler: str, target: str) -> Path:
     """The program of a target; built only when a source is newer."""
     source = HERE / f"{SOURCE[target]}_target.cpp"
-    rooms = [ROOT / "exchange" / room / "native/src" for room in ("engine", "gateway", "fix")]
-    rooms.append(ROOT / "exchange/include")
+    rooms = [ROOT / "exchange" / room for room in ("engine/native/src", "native/src", "include")]
     sources = [source, *(path for room in rooms for path in room.rglob("*.?pp"))]
     newest = max(path.stat().st_mtime for path in sources)
     built = BUILT / f"{SOURCE[target]}_target"

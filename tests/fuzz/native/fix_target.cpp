@@ -1,8 +1,8 @@
 // libFuzzer target of the FIX codec: the bytes as a frame, as its content, and as a report.
 #include <cstdlib>
 
-#include "formats.hpp"
-#include "layout.hpp"
+#include "fix/formats.hpp"
+#include "fix/layout.hpp"
 
 using namespace lockstep::fix;
 

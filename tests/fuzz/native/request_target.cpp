@@ -2,13 +2,13 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "batch_index.hpp"
-#include "requests.hpp"
-#include "streams.hpp"
+#include "codec/batch_index.hpp"
+#include "codec/requests.hpp"
+#include "codec/streams.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static lockstep::Names names = [] {
-    lockstep::Names some;
+  static lockstep::codec::Names names = [] {
+    lockstep::codec::Names some;
     some.instrument(1, "ABC");
     some.instrument(2, "XYZ");
     some.account(1, 1, "main");
@@ -18,8 +18,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view raw(reinterpret_cast<const char*>(data), size);
   lockstep::Out body;
   body.room(1);
-  lockstep::Request request;
-  lockstep::RequestReader reader(names, 1, 7, body);
+  lockstep::codec::Request request;
+  lockstep::codec::RequestReader reader(names, 1, 7, body);
   if (reader.read(raw, request)) {
     const uint8_t *at = body.data(), *end = body.at();
     uint32_t records = 0;
@@ -31,11 +31,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     }
     if (at != end || records != request.record_count) std::abort();
   }
-  lockstep::BatchIndex index;
+  lockstep::codec::BatchIndex index;
   index.build(raw);
-  lockstep::ReasonTexts texts;
-  lockstep::ReportWriter reports(names, texts, 1, body, UINT32_MAX);
-  lockstep::write_executions(raw, reports);
-  lockstep::write_trades(raw, "ABC", 1, body);
+  lockstep::codec::ReasonTexts texts;
+  lockstep::codec::ReportWriter reports(names, texts, 1, body, UINT32_MAX);
+  lockstep::codec::write_executions(raw, reports);
+  lockstep::codec::write_trades(raw, "ABC", 1, body);
   return 0;
 }

@@ -14,10 +14,10 @@ from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.fix.codec import Field, clean, fields, timestamp
 from exchange.fix.layout import Kind, Step, Writer, writer
-from exchange.fix.native import NATIVE
 from exchange.fix.session import FULL_ROUTE, reverse_route
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application.naming import identity
 from exchange.services.fix.application.parties import single_values
 from exchange.services.fix.application.peer import Peer

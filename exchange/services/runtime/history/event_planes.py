@@ -12,7 +12,7 @@ from itertools import groupby, islice
 from exchange.model.batches.batch import EventBatch, raws_of
 from exchange.model.layout import CodecError
 from exchange.model.wire.codec import BATCH_HEAD_SIZE
-from exchange.services.runtime.native import FOLD
+from exchange.native.topics import FOLD
 
 _HEADS, _ORDER = 0, 1
 """Groups of the batch headers, and of each record's group number in sequence."""

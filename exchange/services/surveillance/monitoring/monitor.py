@@ -23,7 +23,7 @@ from exchange.model.money.perpetual import FundingFixed, PaymentCause
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, VariationSettled
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.versions.stored_format import decode_stored
-from exchange.services.runtime.native import FOLD
+from exchange.native.topics import FOLD
 from exchange.services.surveillance.detection import anomaly, closing, outliers, perpetuals, resting
 from exchange.services.surveillance.detection.relatives import direction_of
 from exchange.services.surveillance.detection.state import BUY, Act, Alert, Market, Trader, since

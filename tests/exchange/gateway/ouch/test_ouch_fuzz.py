@@ -16,7 +16,7 @@ from exchange.model.wire.codec import decode_command, decode_command_record
 from exchange.sim import Market
 from tests.ouch_rig import cancel, decode, enter, modify, replace
 
-pytest.importorskip("exchange.gateway.native._codec")
+pytest.importorskip("exchange.native._auxiliary")
 
 
 def mutated(chance, number):

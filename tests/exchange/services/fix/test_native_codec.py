@@ -13,7 +13,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix import codec, validation
 from exchange.fix.codec import FIX44, FIXT11, SOH, Decoder, frame, to_wire
-from exchange.fix.native import NATIVE
+from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application import reports
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.config import Config

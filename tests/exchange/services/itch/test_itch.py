@@ -18,7 +18,7 @@ from tests.ouch_rig import Ouch, enter, ouch_endpoint
 from tests.service_rig import venue
 from tests.waiting import eventually
 
-pytest.importorskip("exchange.model.native._scan")
+pytest.importorskip("exchange.native._auxiliary")
 
 
 def test_lines_with_different_packet_boundaries_are_merged():

@@ -13,6 +13,7 @@ from exchange.model.command import CloseSession, OpenSession, SetPhase
 from exchange.model.enums import Phase, TimeInForce
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, refusal
+from exchange.native.topics import SCAN
 from exchange.services.itch.config import Content
 from exchange.services.itch.decode import decode
 from exchange.services.itch.mold import split_messages
@@ -20,9 +21,8 @@ from tests.exchange.feeds.random_market import random_batches
 from tests.recorder import ABC, Recorder, buy, cancel, sell, with_terms
 from tests.recorder import replace as replace_order
 
-pytest.importorskip("exchange.model.native._scan")
+pytest.importorskip("exchange.native._auxiliary")
 
-from exchange.model.native import _scan
 from exchange.services.itch.feed import ItchFeed
 from exchange.services.itch.full_feed import FullFeed
 from exchange.services.itch.suspending_feed import SuspendingFeed
@@ -148,7 +148,7 @@ def test_an_ipo_is_announced_and_crosses_as_one():
 def test_a_receiver_holds_exactly_the_orders_that_fit_in_any_market(seed, monkeypatch):
     """The random market's prices are scaled up, so that all but the finest fit."""
 
-    def scaled(changes, *settings, encode=_scan.itch):
+    def scaled(changes, *settings, encode=SCAN.itch):
         rows = (
             one._replace(
                 price=one.price % 10**14 * 10**4, trade_price=one.trade_price % 10**14 * 10**4
@@ -157,7 +157,7 @@ def test_a_receiver_holds_exactly_the_orders_that_fit_in_any_market(seed, monkey
         )
         return encode(b"".join(CHANGE.pack(*one) for one in rows), *settings)
 
-    monkeypatch.setattr(_scan, "itch", scaled)
+    monkeypatch.setattr(SCAN, "itch", scaled)
     monkeypatch.setattr(FullFeed, "refusal", lambda _, one: "long" * (len(one.symbol) > 8))
     content = Content(references="order_id")
     feed, held, added = FullFeed(MarketImage(), content), {}, 0

@@ -135,7 +135,7 @@ async def test_a_websocket_reader_learns_where_to_resume(tmp_path):
 
 
 async def test_both_itch_lines_start_one_new_session_without_earlier_trades(tmp_path):
-    pytest.importorskip("exchange.model.native._scan")
+    pytest.importorskip("exchange.native._auxiliary")
 
     async def session(host, count):
         receiver, found = Receiver([Line.of(host.endpoints)], start=1), []
@@ -169,7 +169,7 @@ async def test_both_itch_lines_start_one_new_session_without_earlier_trades(tmp_
 
 
 async def test_an_itch_receiver_notices_that_its_session_was_replaced(tmp_path, monkeypatch):
-    pytest.importorskip("exchange.model.native._scan")
+    pytest.importorskip("exchange.native._auxiliary")
     monkeypatch.setattr("exchange.services.itch.receiver.SILENCE_S", 100 * TIMEOUT_S)
 
     async def read_on(stream):

@@ -1,1 +1,0 @@
-"""The native event scanner behind `exchange.model.batches.event_scan`."""

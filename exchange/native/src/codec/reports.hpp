@@ -1,0 +1,480 @@
+// Events into ExecutionReport and MassCancelReport, for one member.
+//
+// What a report says is told once, by gateway/translate/reports.py; this writes the same bytes.
+// Busts and corrections come from operators alone, and seldom: what is not known here makes the
+// caller take the other codec.
+#pragma once
+
+#include <array>
+
+#include "batch_index.hpp"
+#include "names.hpp"
+#include "wire.hpp"
+
+namespace lockstep::codec {
+
+constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and of a result's head
+constexpr uint64_t kDarkBook = 2;     // BookKind of the API
+
+// The sentence for each reject reason.
+class ReasonTexts {
+ public:
+  void set(uint32_t reason, std::string_view text) { texts_[reason] = text; }
+  std::string_view of(uint32_t reason) {
+    auto found = texts_.find(reason);
+    if (found != texts_.end()) return found->second;
+    return texts_[reason] = "refused with reason " + std::to_string(reason);
+  }
+  // With the detail of a rejection, if it has one. Valid until the next call.
+  std::string_view of(uint32_t reason, std::string_view detail) {
+    if (detail.empty()) return of(reason);
+    return detailed_.assign(of(reason)).append(": ").append(detail);
+  }
+
+ private:
+  std::unordered_map<uint32_t, std::string> texts_;
+  std::string detailed_;
+};
+
+// ExecType of the API (FIX 150).
+enum class ExecType : uint8_t {
+  fresh = 1, trade = 2, canceled = 3, replaced = 4, rejected = 5, expired = 6, restated = 8,
+  triggered = 12, cancel_rejected = 13
+};
+
+struct ReportFields {
+  ExecType exec_type{};
+  std::string_view cl_ord_id, orig_cl_ord_id, text;
+  int64_t last_qty = 0, last_px = 0, canceled_qty = 0, trigger_price = 0;
+  uint64_t trade_id = 0;
+  uint32_t liquidity = 0, reject_reason = 0, cancel_reason = 0;
+  bool poss_dup = false;
+  const OrderTerms* terms = nullptr;
+  const Trade* charged = nullptr;  // a trade with fees
+};
+
+struct MassReport {
+  bool given = false;
+  bool poss_dup = false;
+  uint64_t exec_id = 0;
+  std::string_view cl_ord_id, symbol, account, text;
+  uint32_t side = 0, canceled_count = 0, reject_reason = 0, id_scope = 0;
+};
+
+// The two digits of each number below 100.
+inline constexpr auto kPairs = [] {
+  std::array<std::array<char, 2>, 100> pairs{};
+  for (size_t i = 0; i < pairs.size(); ++i)
+    pairs[i] = {static_cast<char>('0' + i / 10), static_cast<char>('0' + i % 10)};
+  return pairs;
+}();
+
+class ReportWriter {
+ public:
+  ReportWriter(const Names& names, ReasonTexts& texts, uint32_t member_id, Out& out,
+               uint32_t reports_max)
+      : names_(names), texts_(texts), member_id_(member_id), reports_max_(reports_max), out_(out) {}
+
+  // Reports are bounded by command: beyond the bound the newest of the order that the first is
+  // about takes the last place.
+  void begin_command() { told_ = omitted_ = 0; }
+  uint32_t omitted_count() const { return omitted_; }
+
+  void stand_at(uint64_t log_index, uint64_t ts_ns) {
+    log_index_ = log_index;
+    now_ns_ = ts_ns;
+    wire::Pen pen(stand_.bytes);
+    pen.time<26>(ts_ns);
+    pen.number<27>(log_index);
+    stand_.size = static_cast<size_t>(pen.at() - stand_.bytes);
+  }
+
+  // The member's reports of one event, each as field `field` of the message around it.
+  // False: an event that is not told here, or bytes that are none.
+  template <uint32_t field>
+  bool reports(int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
+    In in(begin, end);
+    seq_ = seq;
+    switch (kind) {
+      case EventKind::ACCEPTED_: return told_in_line<field, Accepted>(in);
+      case EventKind::REJECTED_: return told<field, Rejected>(in);
+      case EventKind::TRADE_: return told_in_line<field, Trade>(in);
+      case EventKind::CANCELED_: return told_in_line<field, Canceled>(in);
+      case EventKind::REPLACED_: return told<field, Replaced>(in);
+      case EventKind::EXPIRED_: return told<field, Expired>(in);
+      case EventKind::RESTATED_: return told<field, Restated>(in);
+      case EventKind::TRIGGERED_: return told<field, Triggered>(in);
+      case EventKind::TERMS_CHANGED_: return told<field, TermsChanged>(in);
+      case EventKind::CANCEL_REJECTED_: return told<field, CancelRejected>(in);
+      case EventKind::REPEATED_: return told<field, Repeated>(in);
+      case EventKind::TRADE_BUSTED_:
+      case EventKind::TRADE_CORRECTED_: return false;
+      default: return true;
+    }
+  }
+
+  // The acknowledgement of a mass cancel, if this event is it; `refusals_too` where the caller
+  // knows that a refusal answers one.
+  bool mass_report(int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end,
+                   bool refusals_too, MassReport& to) {
+    In in(begin, end);
+    if (kind == EventKind::MASS_CANCELED_) {
+      MassCanceled e;
+      if (!read(in, e)) return false;
+      if (e.member_id != member_id_) return true;
+      to = {true,          false, seq, e.cl_ord_id, names_.symbol(e.instrument_id),
+            names_.account_name(e.account_id), {}, e.side, e.canceled_count, 0, e.id_scope};
+    } else if (kind == EventKind::CANCEL_REJECTED_ && refusals_too) {
+      CancelRejected e;
+      if (!read(in, e)) return false;
+      if (e.member_id == member_id_) refused(seq, e.cl_ord_id, e.reason, false, e.id_scope, to);
+    } else if (kind == EventKind::REPEATED_) {
+      Repeated e;
+      if (!read(in, e)) return false;
+      if (e.order.member_id != member_id_) return true;
+      if (e.outcome == EventKind::MASS_CANCELED_) {
+        to = {true, true, seq, e.cl_ord_id, {}, {}, {}, 0, 0, 0, e.order.id_scope};
+      } else if (e.outcome == EventKind::CANCEL_REJECTED_ && refusals_too) {
+        refused(seq, e.cl_ord_id, e.reason, true, e.order.id_scope, to);
+      }
+    }
+    return true;
+  }
+
+  template <uint32_t field>
+  void write(const MassReport& r) {
+    wire::Pen pen = begin();
+    uint8_t* mark = pen.begin_message<field>();
+    pen.number<1>(r.exec_id);
+    pen.text<2>(r.cl_ord_id);
+    pen.text<3>(r.symbol);
+    pen.text<4>(r.account);
+    pen.number<5>(uint64_t{r.side});
+    pen.number<6>(uint64_t{r.canceled_count});
+    pen.time<7>(now_ns_);
+    pen.number<8>(log_index_);
+    pen.number<9>(uint64_t{r.poss_dup});
+    pen.number<10>(uint64_t{r.reject_reason});
+    pen.text<11>(r.text);
+    pen.number<12>(uint64_t{r.id_scope});
+    pen.end_message(mark);
+    end(pen);
+  }
+
+ private:
+  wire::Pen begin() {
+    out_.room(kReportRoom);
+    return wire::Pen(out_.at());
+  }
+  void end(const wire::Pen& pen) { out_.skip(static_cast<size_t>(pen.at() - out_.at())); }
+
+  // Whether the next report is told; makes room for it in the last place where it must.
+  bool has_place(uint64_t order_id) {
+    if (told_ == 0) first_order_id_ = order_id;
+    if (told_ < reports_max_) {
+      last_at_ = out_.size();
+      ++told_;
+      return true;
+    }
+    ++omitted_;
+    if (order_id != first_order_id_) return false;
+    out_.to(out_.data() + last_at_);
+    return true;
+  }
+
+  template <class T>
+  static bool read(In& in, T& event) {
+    return get(in, event) && in.left() == 0;
+  }
+  void refused(uint64_t seq, std::string_view id, uint32_t reason, bool again, uint32_t id_scope,
+               MassReport& to) {
+    to = {true, again, seq, id, {}, {}, texts_.of(reason), 0, 0, reason, id_scope};
+  }
+
+  template <uint32_t field, class T>
+  bool told(In& in) {
+    T event;
+    if (!read(in, event)) return false;
+    tell<field>(event);
+    return true;
+  }
+  // The frequent ones: in one function, the fields that such an event never has cost nothing.
+  template <uint32_t field, class T>
+  [[gnu::flatten, gnu::noinline]] bool told_in_line(In& in) {
+    return told<field, T>(in);
+  }
+
+  template <uint32_t field>
+  void tell(const Accepted& e) {
+    if (e.order.member_id != member_id_) return;
+    write<field>(of(ExecType::fresh, e.order), e.order);
+  }
+  template <uint32_t field>
+  void tell(const Rejected& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::rejected, e.order);
+    f.reject_reason = e.reason;
+    f.text = texts_.of(e.reason, e.detail);
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const Trade& e) {
+    for (const OrderState* order : {&e.buy, &e.sell}) {
+      if (order->member_id != member_id_) continue;
+      ReportFields f = of(ExecType::trade, *order);
+      f.last_qty = e.qty;
+      f.last_px = e.price;
+      f.trade_id = e.trade_id;
+      if (!e.currency.empty()) f.charged = &e;
+      int own = order == &e.buy ? Side::BUY_ : Side::SELL_;
+      if (e.aggressor) f.liquidity = e.aggressor == own ? kTaker : kMaker;
+      write<field>(f, *order);
+    }
+  }
+  template <uint32_t field>
+  void tell(const Canceled& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::canceled, e.order);
+    f.cancel_reason = e.reason;
+    f.canceled_qty = e.canceled_qty;
+    if (!e.request_cl_ord_id.empty()) {
+      f.orig_cl_ord_id = f.cl_ord_id;
+      f.cl_ord_id = e.request_cl_ord_id;
+    }
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const Replaced& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::replaced, e.order);
+    f.orig_cl_ord_id = e.orig_cl_ord_id;
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const Expired& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::expired, e.order);
+    f.cancel_reason = e.reason;
+    f.canceled_qty = e.expired_qty;
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const Restated& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::restated, e.order);
+    f.cancel_reason = e.reason;
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const Triggered& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::triggered, e.order);
+    f.trigger_price = e.trigger_price;
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const TermsChanged& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f = of(ExecType::restated, e.order);
+    f.terms = &e.terms;
+    write<field>(f, e.order);
+  }
+  template <uint32_t field>
+  void tell(const CancelRejected& e) {
+    if (e.member_id != member_id_ || !has_place(e.order_id)) return;
+    wire::Pen pen = begin();
+    uint8_t* mark = pen.begin_message<field>();
+    pen.number<1>(seq_);
+    pen.number<2>(e.order_id);
+    pen.text<3>(e.cl_ord_id);
+    pen.text<4>(e.orig_cl_ord_id);
+    pen.number<5>(static_cast<uint64_t>(ExecType::cancel_rejected));
+    pen.number<6>(uint64_t{e.ord_status});
+    pen.text<7>(names_.symbol(e.instrument_id));
+    pen.text<8>(names_.account_name(e.account_id));
+    pen.number<22>(uint64_t{e.reason});
+    pen.text<23>(texts_.of(e.reason, e.detail));
+    pen.again(stand_);
+    pen.number<30>(uint64_t{e.is_replace != 0});
+    pen.number<41>(uint64_t{e.id_scope});
+    pen.end_message(mark);
+    end(pen);
+  }
+  template <uint32_t field>
+  void tell(const Repeated& e) {
+    if (e.order.member_id != member_id_) return;
+    ReportFields f;
+    switch (e.outcome) {
+      case EventKind::ACCEPTED_: f = of(ExecType::fresh, e.order); break;
+      case EventKind::REJECTED_: f = of(ExecType::rejected, e.order); break;
+      case EventKind::CANCELED_: f = of(ExecType::canceled, e.order); break;
+      case EventKind::REPLACED_: f = of(ExecType::replaced, e.order); break;
+      case EventKind::EXPIRED_: f = of(ExecType::expired, e.order); break;
+      case EventKind::CANCEL_REJECTED_: f = of(ExecType::cancel_rejected, e.order); break;
+      default: return;
+    }
+    f.cl_ord_id = e.cl_ord_id;
+    f.orig_cl_ord_id = e.orig_cl_ord_id;
+    f.poss_dup = true;
+    if (f.exec_type == ExecType::rejected || f.exec_type == ExecType::cancel_rejected) {
+      f.reject_reason = e.reason;
+      f.text = texts_.of(e.reason);
+    } else {
+      f.cancel_reason = e.reason;
+    }
+    write<field>(f, e.order);
+  }
+
+  static ReportFields of(ExecType exec_type, const OrderState& order) {
+    ReportFields f;
+    f.exec_type = exec_type;
+    f.cl_ord_id = order.cl_ord_id;
+    return f;
+  }
+
+  template <uint32_t field>
+  void write(const ReportFields& f, const OrderState& o) {
+    if (!has_place(o.order_id)) return;
+    wire::Pen pen = begin();
+    uint8_t* mark = pen.begin_message<field>();
+    pen.number<1>(seq_);
+    pen.number<2>(o.order_id);
+    pen.text<3>(f.cl_ord_id);
+    pen.text<4>(f.orig_cl_ord_id);
+    pen.number<5>(static_cast<uint64_t>(f.exec_type));
+    pen.number<6>(uint64_t{o.ord_status});
+    pen.again(whose(o));
+    pen.number<9>(uint64_t{o.side});
+    pen.number<10>(uint64_t{o.ord_type});
+    pen.number<11>(uint64_t{o.time_in_force});
+    pen.number<12>(o.order_qty);
+    pen.number<13>(o.cum_qty);
+    pen.number<14>(o.leaves_qty);
+    pen.number<15>(f.last_qty);
+    pen.number<16>(f.last_px);
+    pen.number<17>(o.price);
+    notional(pen, o);
+    pen.number<20>(f.trade_id);
+    pen.number<21>(uint64_t{f.liquidity});
+    pen.number<22>(uint64_t{f.reject_reason});
+    pen.text<23>(f.text);
+    pen.number<24>(uint64_t{f.cancel_reason});
+    pen.number<25>(uint64_t{f.poss_dup});
+    pen.again(stand_);
+    pen.number<28>(uint64_t{o.flags});
+    if (o.expire_ts_ns) pen.time<29>(o.expire_ts_ns);
+    pen.number<31>(f.canceled_qty);
+    pen.number<32>(uint64_t{o.session_id});
+    if (f.terms) terms(pen, *f.terms);
+    pen.number<34>(f.trigger_price);
+    if (o.flags & OrderFlag::DARK_BOOK_) pen.number<37>(kDarkBook);
+    if (f.charged) commission(pen, *f.charged, o);
+    if (o.has_inner()) {
+      pen.number<40>(o.first_order_id);
+      pen.number<41>(uint64_t{o.id_scope});
+      pen.text<42>(o.source);
+      pen.text<43>(o.tags);
+    }
+    pen.end_message(mark);
+    end(pen);
+  }
+
+  static void commission(wire::Pen& pen, const Trade& e, const OrderState& o) {
+    const Int256& fee = &o == &e.buy ? e.buy_fee : e.sell_fee;
+    if (!fee) return;
+    cash<38>(pen, fee);
+    pen.text<39>(e.currency);
+  }
+
+  // Cash units as a decimal number without trailing zeros.
+  template <uint32_t field>
+  static void cash(wire::Pen& pen, const Int256& amount) {
+    char digits[96];
+    char *end = digits + sizeof digits, *at = end;
+    Int256 rest = abs(amount);
+    for (int group = 0; group < 2 || rest; ++group) {
+      uint64_t low = 0;
+      for (int i = 3; i >= 0; --i) rest.w[i] = divide_word(low, rest.w[i], 1'000'000'000'000'000'000);
+      for (int i = 0; i < 9; ++i, low /= 100) std::memcpy(at -= 2, &kPairs[low % 100], 2);
+      if (!group) *--at = '.';
+    }
+    while (at[0] == '0' && at[1] != '.') ++at;
+    while (end[-1] == '0') --end;
+    if (end[-1] == '.') --end;
+    if (amount.negative()) *--at = '-';
+    pen.text<field>({at, static_cast<size_t>(end - at)});
+  }
+
+  // cum_notional as a decimal number, and the average price.
+  static void notional(wire::Pen& pen, const OrderState& o) {
+    if (!o.cum_notional) {
+      pen.text<18>("0");
+    } else {
+      char digits[40];
+      char* end = digits + sizeof digits;
+      char* at = end;
+      u128 rest = o.cum_notional;
+      for (; rest >> 64; rest /= 10) *--at = static_cast<char>('0' + static_cast<int>(rest % 10));
+      auto low = static_cast<uint64_t>(rest);
+      for (; low >= 100; low /= 100) std::memcpy(at -= 2, &kPairs[low % 100], 2);
+      if (low >= 10)
+        std::memcpy(at -= 2, &kPairs[low], 2);
+      else
+        *--at = static_cast<char>('0' + low);
+      pen.text<18>({at, static_cast<size_t>(end - at)});
+    }
+    if (!o.cum_qty) return;
+    auto qty = static_cast<uint64_t>(o.cum_qty);
+    uint64_t average = o.cum_notional >> 64 == 0 ? static_cast<uint64_t>(o.cum_notional) / qty
+                                                 : static_cast<uint64_t>(o.cum_notional / qty);
+    pen.number<19>(average);
+  }
+
+  static void terms(wire::Pen& pen, const OrderTerms& t) {
+    uint8_t* mark = pen.begin_message<33>();
+    pen.number<1>(t.stop_price);
+    pen.number<2>(t.trail);
+    pen.number<3>(uint64_t{t.trail_unit});
+    pen.number<4>(uint64_t{t.peg});
+    pen.number<5>(t.peg_offset);
+    pen.number<6>(t.peg_limit);
+    pen.number<7>(t.display_qty);
+    pen.number<8>(t.min_qty);
+    pen.number<9>(uint64_t{t.stp_group});
+    pen.text<10>(t.oco_cl_ord_id);
+    if (t.cash_qty) cash<11>(pen, t.cash_qty);
+    pen.text<12>(t.parent_cl_ord_id);
+    pen.end_message(mark);
+  }
+
+  // Symbol and account: reports of one answer are often of the same.
+  const wire::Fields& whose(const OrderState& o) {
+    if (o.instrument_id != instrument_id_ || o.account_id != account_id_) [[unlikely]] {
+      instrument_id_ = o.instrument_id;
+      account_id_ = o.account_id;
+      wire::Pen pen(whose_.bytes);
+      pen.text<7>(names_.symbol(o.instrument_id));
+      pen.text<8>(names_.account_name(o.account_id));
+      whose_.size = static_cast<size_t>(pen.at() - whose_.bytes);
+    }
+    return whose_;
+  }
+
+  static constexpr uint32_t kMaker = 1, kTaker = 2;
+
+  const Names& names_;
+  ReasonTexts& texts_;
+  uint32_t member_id_;
+  uint32_t reports_max_, told_ = 0, omitted_ = 0;
+  uint64_t first_order_id_ = 0;
+  size_t last_at_ = 0;
+  Out& out_;
+  uint64_t log_index_ = 0;
+  uint64_t now_ns_ = 0;
+  wire::Fields stand_;  // time and index of the entry
+  uint64_t seq_ = 0;
+  uint32_t instrument_id_ = 0, account_id_ = 0;
+  wire::Fields whose_;
+};
+
+}  // namespace lockstep::codec

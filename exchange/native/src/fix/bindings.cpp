@@ -1,0 +1,160 @@
+// The FIX codec. It knows no message type or tag beyond the frame: the tables come from Python.
+// None or False means "not for this codec", and Python then decides and words errors.
+#include "topics.hpp"
+
+#include <memory>
+
+#include "formats.hpp"
+#include "layout.hpp"
+
+namespace lockstep::fix {
+namespace {
+
+using py::none, py::Ref;
+
+constexpr const char* kLayoutName = "exchange.native.fix.layout";
+PyObject *raw_name, *tags_name, *texts_name;
+
+// False unless it is a str of Latin-1.
+bool latin1(PyObject* text, std::string_view& view) {
+  if (!PyUnicode_Check(text) || PyUnicode_KIND(text) != PyUnicode_1BYTE_KIND) return false;
+  view = {static_cast<const char*>(PyUnicode_DATA(text)), static_cast<size_t>(PyUnicode_GET_LENGTH(text))};
+  return true;
+}
+
+Ref str_of(std::string_view view) { return Ref(PyUnicode_DecodeLatin1(view.data(), std::ssize(view), nullptr)); }
+
+void require(bool holds, const char* usage) {
+  if (!holds) py::raise(PyExc_TypeError, usage);
+}
+
+Ref parse(PyObject* received, size_t at, size_t bytes_max, PyObject* message_class, PyObject* data_tags) {
+  constexpr const char* kUsage = "parse(buffer, at, bytes_max, message_class, data_tags)";
+  require(PyFrozenSet_Check(data_tags), kUsage);
+  std::string_view buffer;
+  if (!latin1(received, buffer) || at > buffer.size()) return none();
+  std::string_view raw = whole_frame(buffer.substr(at), bytes_max);
+  if (raw.empty()) return none();
+  std::vector<Field> fields;
+  fields.reserve(32);
+  if (!split(raw, fields)) return none();
+  Ref message(PyObject_CallNoArgs(message_class));
+  require(PyDict_Check(message.get()), kUsage);
+  Ref tags(PyTuple_New(std::ssize(fields))), texts(PyList_New(std::ssize(fields)));
+  Py_ssize_t place = 0;
+  for (const Field& field : fields) {
+    Ref tag(PyLong_FromUnsignedLong(field.tag)), text = str_of(field.value);
+    py::check(PyDict_SetItem(message, tag, text));
+    if (py::unless_raised(PySet_Contains(data_tags, tag))) return none();
+    PyTuple_SET_ITEM(tags.get(), place, tag.release());
+    PyList_SET_ITEM(texts.get(), place++, text.release());
+  }
+  py::check(PyObject_SetAttr(message, raw_name, str_of(raw)));
+  py::check(PyObject_SetAttr(message, tags_name, tags));
+  py::check(PyObject_SetAttr(message, texts_name, texts));
+  return message;
+}
+
+Ref passes(PyObject* texts, PyObject* rules) {
+  constexpr const char* kUsage = "passes(texts, rules), where a rule is a position and a format or frozenset";
+  require(PyList_Check(texts) && PyTuple_Check(rules), kUsage);
+  for (Py_ssize_t n = 0; n < PyTuple_GET_SIZE(rules); ++n) {
+    PyObject* rule = PyTuple_GET_ITEM(rules, n);
+    require(PyTuple_Check(rule) && PyTuple_GET_SIZE(rule) == 2, kUsage);
+    Py_ssize_t at = py::unless_raised(PyLong_AsSsize_t(PyTuple_GET_ITEM(rule, 0)));
+    require(at >= 0 && at < PyList_GET_SIZE(texts), kUsage);
+    PyObject *text = PyList_GET_ITEM(texts, at), *wanted = PyTuple_GET_ITEM(rule, 1);
+    std::string_view view;
+    if (!latin1(text, view)) return py::make(false);
+    if (PyFrozenSet_Check(wanted)) {
+      if (!py::unless_raised(PySet_Contains(wanted, text))) return py::make(false);
+    } else {
+      long format = py::unless_raised(PyLong_AsLong(wanted));
+      require(format >= 0, kUsage);
+      if (!has_format(view, static_cast<Format>(format))) return py::make(false);
+    }
+  }
+  return py::make(true);
+}
+
+Ref frame(PyObject* begin_string, PyObject* fields) {
+  std::string_view version, content;
+  if (!latin1(begin_string, version) || !latin1(fields, content)) return none();
+  std::string out;
+  out.reserve(version.size() + content.size() + 40);
+  out.append("8=").append(version).append("\x01" "9=");
+  add_number(out, content.size());
+  (out += kSoh) += content;
+  char trailer[kTrailerBytes];
+  write_trailer(checksum(out), trailer);
+  return str_of(out.append(trailer, kTrailerBytes));
+}
+
+Ref compile(PyObject* steps, uint64_t known) {
+  constexpr const char* kUsage = "compile(steps, known), with Latin-1 text and field numbers below 64";
+  auto text_of = [&](PyObject* text) {
+    std::string_view view;
+    require(latin1(text, view), kUsage);
+    return view;
+  };
+  require(PyTuple_Check(steps), kUsage);
+  auto layout = std::make_unique<Layout>();
+  layout->known = known;
+  for (Py_ssize_t n = 0; n < PyTuple_GET_SIZE(steps); ++n) {
+    long kind;
+    Py_ssize_t field;
+    PyObject *row = PyTuple_GET_ITEM(steps, n), *before, *after, *absent, *codes, *key, *text;
+    require(PyTuple_Check(row), kUsage);
+    py::read_tuple(row, "lnUUOO!", &kind, &field, &before, &after, &absent, &PyDict_Type, &codes);
+    Step& step = layout->steps.emplace_back();
+    step.kind = static_cast<Kind>(kind);
+    step.field = static_cast<size_t>(field);
+    require(step.field < kFields, kUsage);
+    step.before = text_of(before);
+    step.after = text_of(after);
+    if (absent != Py_None) step.absent = text_of(absent);
+    for (Py_ssize_t at = 0; PyDict_Next(codes, &at, &key, &text);)
+      step.codes.emplace(py::unless_raised(PyLong_AsUnsignedLongLong(key)), text_of(text));
+  }
+  Ref capsule(PyCapsule_New(layout.get(), kLayoutName, [](PyObject* own) {
+    delete static_cast<Layout*>(PyCapsule_GetPointer(own, kLayoutName));
+  }));
+  static_cast<void>(layout.release());
+  return capsule;
+}
+
+Ref write(PyObject*, py::Arguments given) {
+  constexpr size_t kFixed = 5, kArgumentsMax = 8;
+  require(given.size() >= kFixed && given.size() <= kFixed + kArgumentsMax,
+          "write(layout, raw, price_decimals, price_offset, qty_decimals, *arguments)");
+  auto* layout = static_cast<const Layout*>(PyCapsule_GetPointer(given[0], kLayoutName));
+  if (!layout) throw py::Raised();
+  std::string_view raw = py::view(given[1]);
+  Units units{py::argument<size_t>(given[2]), py::integer(given[3]), py::argument<size_t>(given[4])};
+  std::array<std::string_view, kArgumentsMax> arguments;
+  for (size_t n = kFixed; n < given.size(); ++n)
+    if (!latin1(given[n], arguments[n - kFixed])) return none();
+  std::string out;
+  out.reserve(512);
+  if (!layout->write(raw, units, std::span(arguments).first(given.size() - kFixed), out)) return none();
+  return str_of(out);
+}
+
+PyMethodDef functions[] = {
+    py::def<parse>("parse", "The faultless message without data fields that starts at a position, or None."),
+    py::def<passes>("passes", "Whether values certainly follow their rules."),
+    py::def<frame>("frame", "Content with BeginString, BodyLength and CheckSum; None beyond Latin-1."),
+    py::def<compile>("compile", "A layout for `write`."),
+    py::def<write>("write", "The fields of a serialized protobuf message, or None."),
+    {},
+};
+
+}  // namespace
+}  // namespace lockstep::fix
+
+void lockstep::bind_fix(PyObject* module) {
+  fix::raw_name = py::checked(PyUnicode_InternFromString("raw"));
+  fix::tags_name = py::checked(PyUnicode_InternFromString("tags"));
+  fix::texts_name = py::checked(PyUnicode_InternFromString("texts"));
+  py::add_functions(module, fix::functions);
+}

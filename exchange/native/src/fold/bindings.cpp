@@ -1,0 +1,106 @@
+// The consumers' work per event, one call for a page of batches.
+//
+// Batches come as a tuple of bytes. A function gives None for input that it does not handle; the
+// caller's Python code then does the work, or says what is wrong.
+#include "topics.hpp"
+
+#include "audit_leaves.hpp"
+#include "byte_planes.hpp"
+#include "order_fold.hpp"
+#include "tape_rows.hpp"
+#include "watch.hpp"
+
+namespace lockstep::fold {
+namespace {
+
+using py::none, py::Ref, py::Views;
+
+bool is_long(const Views& batches) { return py::total_size(batches) >= 256 << 10; }
+
+Ref leaf_hashes(Views batches, Views labels, Views access, std::string_view salts) {
+  sha256::Many hashes;
+  bool fine = false;
+  {
+    py::Unlocked unlocked(is_long(batches));
+    fine = audit::hash_leaves(batches, labels, access, salts, hashes);
+  }
+  return fine ? py::bytes(hashes.finish()) : none();
+}
+
+Ref parent_hashes(std::string_view level) {
+  sha256::Many hashes;
+  audit::hash_pairs(level, hashes);
+  return py::bytes(hashes.finish());
+}
+
+Ref planes(Views batches) {
+  history::Planes found;
+  bool fine = false;
+  {
+    py::Unlocked unlocked(is_long(batches));
+    fine = found.sort(batches);
+  }
+  if (!fine) return none();
+  Ref rows = py::list();
+  std::vector<std::vector<char*>> buffers;
+  for (const history::Group& group : found.groups) {
+    buffers.emplace_back();
+    for (size_t column = 0; column < group.size; ++column) {
+      Ref plane = py::blank_bytes(group.rows.size());
+      buffers.back().push_back(PyBytes_AsString(plane));
+      py::append(rows, py::tuple(buffers.size() - 1, plane));
+    }
+  }
+  py::Unlocked unlocked(is_long(batches));
+  for (size_t at = 0; at < buffers.size(); ++at) found.groups[at].transpose(buffers[at].data());
+  return rows;
+}
+
+Ref watch(Views batches, PyObject* parts) {
+  surveillance::Watch watching(parts);
+  for (std::string_view raw : batches)
+    if (!watching.feed(raw)) return none();
+  return py::make(true);
+}
+
+Ref tape_rows(Views batches, PyObject* before, PyObject* trade_exec_type) {
+  marketdata::TapeScan found(before, trade_exec_type);
+  for (std::string_view raw : batches)
+    if (!found.scan(raw)) return none();
+  return found.result();
+}
+
+Ref order_blocks(Views batches, int64_t id_base) {
+  orders::Touched touched;
+  if (!touched.scan(batches, id_base)) return none();
+  return py::tuple(py::list(touched.orders), py::list(touched.trades));
+}
+
+Ref order_rows(Views batches, Views stored_orders, Views stored_trades, int64_t shard, int64_t id_base,
+               int64_t listing_base) {
+  orders::Fold fold(shard, id_base, listing_base);
+  bool fine = true;
+  for (std::string_view block : stored_orders) fine &= fold.orders.load(block, orders::OrderDoc::kLeast);
+  for (std::string_view block : stored_trades) fine &= fold.trades.load(block, orders::kTradeHead + kRecordHead + 8);
+  {
+    py::Unlocked unlocked(is_long(batches));
+    fine = fine && fold.apply(batches);
+  }
+  return fine ? fold.rows() : none();
+}
+
+PyMethodDef functions[] = {
+    py::def<leaf_hashes>("leaf_hashes", "The leaf hashes of an audit block."),
+    py::def<parent_hashes>("parent_hashes", "The next level of a Merkle tree."),
+    py::def<planes>("planes", "Batches as byte planes, for the history."),
+    py::def<watch>("watch", "Feed orders, trades and quotes to surveillance."),
+    py::def<tape_rows>("tape_rows", "The prints and newest quotes."),
+    py::def<order_blocks>("order_blocks", "The blocks that `order_rows` needs."),
+    py::def<order_rows>("order_rows", "The rows for the order store."),
+    {},
+};
+
+}  // namespace
+}  // namespace lockstep::fold
+
+void lockstep::bind_fold(PyObject* module) { py::add_functions(module, fold::functions); }
