@@ -10,6 +10,7 @@
     "module:A B": "other.module"         names that left a module, whether or not it still exists
     "module:Old": "other.module:New"     a name that changed
 
+A place that starts with a dot is in the old module's package.
 Rows chain, so a second move needs one more row and no edit.
 """
 
@@ -137,13 +138,10 @@ GROUPED = {
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
     "chaos.day.run:Obstacles": "chaos.day.waiting",
-    "chaos.faults:BAD_CLOCKS BAD_DISKS CLOCK_S DOUBLES FAULTS KILLS LEASE_OVER_S LOST_COPIES": (
-        "chaos.faults.catalog"
-    ),
-    "chaos.faults:NAMESPACED PARTITIONS PAUSE_S_MAX PAUSE_S_MIN PRUNED SERVED_S SHORT_S_MAX": (
-        "chaos.faults.catalog"
-    ),
-    "chaos.faults:SHORT_S_MIN STAMPS TRANSFER_S": "chaos.faults.catalog",
+    "chaos.faults:BAD_CLOCKS BAD_DISKS CLOCK_S DOUBLES FAULTS KILLS": ".faults.catalog",
+    "chaos.faults:LEASE_OVER_S LOST_COPIES NAMESPACED PARTITIONS PAUSE_S_MAX": ".faults.catalog",
+    "chaos.faults:PAUSE_S_MIN PRUNED SERVED_S SHORT_S_MAX SHORT_S_MIN STAMPS": ".faults.catalog",
+    "chaos.faults:TRANSFER_S": ".faults.catalog",
     "cli.commands.access.kyc:HEADERS NAMES_PER_CALL": "exchange.files.sanctions_lists",
     "cli.framework.connection:config_path": "cli.framework.contexts",
     "cli.inspection.cluster_view:DOWN JOINING STANDBY TWO_MARKETS": "exchange.client.cluster_view",
@@ -176,27 +174,17 @@ MOVED = {
     "exchange.client.shard_session": "exchange.client.shards.session",
     "exchange.client.shard_streams": "exchange.client.shards.streams",
     "exchange.client.shard_transfer_calls": "exchange.client.calls.shard_transfer",
-    "exchange.client.shards.routing:Change EARLIER_S ELSEWHERE SYMBOL_MOVED": (
-        "exchange.client.shards.orders"
-    ),
-    "exchange.client.shards.routing:MOVE_POLL_S REDIRECT_S_FIRST REDIRECT_S_MAX": (
-        "exchange.client.shards.delivery"
-    ),
+    "exchange.client.shards.routing:Change EARLIER_S ELSEWHERE SYMBOL_MOVED": ".orders",
+    "exchange.client.shards.routing:MOVE_POLL_S REDIRECT_S_FIRST REDIRECT_S_MAX": ".delivery",
     "exchange.client.shards.routing:NO_PREVIEW PREVIEW_S": "exchange.client.shards.fan_out",
     "exchange.client.shards.routing:has_moved": "exchange.client.shards.moved_symbols",
     "exchange.client.transport.caller:PAGE_SIZE": "exchange.client.calls.generic",
     "exchange.cluster.steering": "exchange.node.cluster.operator_actions",
     "exchange.config:MEMBER_RATE Positive": "exchange.config.node_config",
     "exchange.engine.reference.aftermath": "exchange.engine.reference.orders.triggers",
-    "exchange.engine.reference.book:Bbo Book BookSide Level": (
-        "exchange.engine.reference.book.order_book"
-    ),
-    "exchange.engine.reference.changed_terms:change_terms refuse_changed_terms": (
-        "exchange.engine.reference.orders.replace"
-    ),
-    "exchange.engine.reference.dark_ladder:is_below_block refuse_dark": (
-        "exchange.engine.reference.orders.terms_validation"
-    ),
+    "exchange.engine.reference.book:Bbo Book BookSide Level": ".book.order_book",
+    "exchange.engine.reference.changed_terms:change_terms refuse_changed_terms": ".orders.replace",
+    "exchange.engine.reference.dark_ladder:is_below_block refuse_dark": ".orders.terms_validation",
     "exchange.engine.reference.departure": "exchange.engine.reference.orders.removal",
     "exchange.engine.reference.due": "exchange.engine.reference.control.timer_actions",
     "exchange.engine.reference.former_snapshot": "exchange.engine.reference.snapshot.migration",
@@ -205,39 +193,23 @@ MOVED = {
     "exchange.engine.reference.reach": "exchange.engine.reference.risk.price_protection",
     "exchange.engine.reference.repeat": "exchange.engine.reference.orders.retries",
     "exchange.engine.reference.retirement.retired_ids:id_key": "exchange.model.identity",
-    "exchange.engine.reference.risk.valuation:UNKNOWN_VALUE share": (
-        "exchange.engine.reference.risk.requirements"
-    ),
+    "exchange.engine.reference.risk.valuation:UNKNOWN_VALUE share": ".requirements",
     "exchange.engine.reference.risk.valuation:mark_of": "exchange.engine.reference.risk.marks",
-    "exchange.engine.reference.risk.valuation:owes_elsewhere": (
-        "exchange.engine.reference.risk.collateral"
-    ),
-    "exchange.engine.reference.risk:Ask Asked Case DAY_TRADER_EQUITY_MIN DAY_TRADES_ALLOWED": (
-        "exchange.engine.reference.risk.pre_trade"
-    ),
-    "exchange.engine.reference.risk:admit is_order_restricted is_outside_collar": (
-        "exchange.engine.reference.risk.pre_trade"
-    ),
-    "exchange.engine.reference.risk:is_over_account_notional is_over_account_qty": (
-        "exchange.engine.reference.risk.pre_trade"
-    ),
-    "exchange.engine.reference.risk:refuse_exposure refuse_new refuse_replace": (
-        "exchange.engine.reference.risk.pre_trade"
-    ),
-    "exchange.engine.reference.risk_rows:BUCKET_ROW BucketRow CALL_ROW CASH_ROW CallRow": (
-        "exchange.engine.reference.snapshot.rows"
-    ),
-    "exchange.engine.reference.risk_rows:CashRow DAY_TRADE_ROW DayTradeRow HOLDING_ROW": (
-        "exchange.engine.reference.snapshot.rows"
-    ),
-    "exchange.engine.reference.risk_rows:HoldingRow RISK_HEAD_ROW RiskHeadRow WORST_PRICE_ROW": (
-        "exchange.engine.reference.snapshot.rows"
-    ),
+    "exchange.engine.reference.risk.valuation:owes_elsewhere": ".collateral",
+    "exchange.engine.reference.risk:Ask Asked Case DAY_TRADER_EQUITY_MIN": ".risk.pre_trade",
+    "exchange.engine.reference.risk:DAY_TRADES_ALLOWED admit": ".risk.pre_trade",
+    "exchange.engine.reference.risk:is_order_restricted is_outside_collar": ".risk.pre_trade",
+    "exchange.engine.reference.risk:is_over_account_notional": ".risk.pre_trade",
+    "exchange.engine.reference.risk:is_over_account_qty refuse_exposure": ".risk.pre_trade",
+    "exchange.engine.reference.risk:refuse_new refuse_replace": ".risk.pre_trade",
+    "exchange.engine.reference.risk_rows:BUCKET_ROW BucketRow CALL_ROW CASH_ROW": ".snapshot.rows",
+    "exchange.engine.reference.risk_rows:CallRow CashRow DAY_TRADE_ROW": ".snapshot.rows",
+    "exchange.engine.reference.risk_rows:DayTradeRow HOLDING_ROW HoldingRow": ".snapshot.rows",
+    "exchange.engine.reference.risk_rows:RISK_HEAD_ROW RiskHeadRow": ".snapshot.rows",
+    "exchange.engine.reference.risk_rows:WORST_PRICE_ROW": ".snapshot.rows",
     "exchange.engine.reference.risk_rows:TRADE_ROW": "exchange.model.trade_record",
     "exchange.engine.reference.risk_rows:WorstPriceRow": "exchange.engine.reference.snapshot.rows",
-    "exchange.engine.reference.schedule_order": (
-        "exchange.engine.reference.control.schedule_validation"
-    ),
+    "exchange.engine.reference.schedule_order": ".control.schedule_validation",
     "exchange.engine.reference.settlement": "exchange.engine.reference.accounts.trade_booking",
     "exchange.engine.reference.terms_ladder": "exchange.engine.reference.orders.terms_validation",
     "exchange.fail_stop": "exchange.node.process.fail_stop",
@@ -281,9 +253,7 @@ MOVED = {
     "exchange.gateway.session.codec_choice:NATIVE_SOURCES": "exchange.native.topics:SOURCES",
     "exchange.gateway.session.command_count": "exchange.rpc.translate.command_count",
     "exchange.gateway.session.order_codec": "exchange.rpc.translate.order_codec",
-    "exchange.gateway.session.order_session:CLOSE_AGAIN_S": (
-        "exchange.gateway.session.logged_session"
-    ),
+    "exchange.gateway.session.order_session:CLOSE_AGAIN_S": ".logged_session",
     "exchange.gateway.session.order_session:WAITING_BYTES_MAX": "exchange.gateway.session.pending",
     "exchange.gateway.session.request_stream": "exchange.rpc.request_stream",
     "exchange.gateway.shutdown": "exchange.rpc.shutdown",
@@ -305,10 +275,8 @@ MOVED = {
     "exchange.model.shards:SUB_ACCOUNTS SYMBOLS": _NAMESPACES,
     "exchange.model.built_from": "exchange.native.built_from",
     "exchange.model.native": "exchange.native",
-    "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node SWITCH_INTERVAL_S": (
-        "exchange.node.composition"
-    ),
-    "exchange.node:build_node refuse_busy_port serve": "exchange.node.composition",
+    "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node": ".node.composition",
+    "exchange.node:SWITCH_INTERVAL_S build_node refuse_busy_port serve": ".node.composition",
     "exchange.node_facts": "exchange.node.data.node_identity",
     "exchange.open_data": "exchange.node.data.open_data",
     "exchange.retention": "exchange.node.data.retention",
@@ -320,18 +288,12 @@ MOVED = {
     "exchange.services.backup.files": "exchange.files.live_copy",
     "exchange.services.backup.postgres": "exchange.files.postgres",
     "exchange.services.clearing.accounts.lots": "exchange.services.clearing.books.lots",
-    "exchange.services.clearing.accounts.statements:render": (
-        "exchange.services.clearing.accounts.pdf"
-    ),
-    "exchange.services.clearing.assets.options:adjust": (
-        "exchange.services.clearing.assets.option_adjustments"
-    ),
+    "exchange.services.clearing.accounts.statements:render": ".pdf",
+    "exchange.services.clearing.assets.options:adjust": ".option_adjustments",
     "exchange.services.clearing.notices:TIMEOUT_S": "exchange.services.runtime.mail",
     "exchange.services.clearing.requests:NAMESPACE": f"{_NAMESPACES}:CLEARING_REQUESTS",
     "exchange.services.clearing.risk.mark_supply": "exchange.services.clearing.mark_supply",
-    "exchange.services.clearing.settlement.iso20022:instruction": (
-        "exchange.services.clearing.settlement.instructions"
-    ),
+    "exchange.services.clearing.settlement.iso20022:instruction": ".instructions",
     "exchange.services.clearing.settlement.trades": "exchange.services.clearing.trades",
     "exchange.services.fix.protocol": "exchange.fix",
     "exchange.services.history.archive": "exchange.services.runtime.history.archive",
@@ -342,16 +304,10 @@ MOVED = {
     "exchange.services.history.reading": "exchange.services.runtime.history_reading",
     "exchange.services.history.replay": "exchange.services.marketdata.replay",
     "exchange.services.history.tables": "exchange.services.runtime.history.tables",
-    "exchange.services.identity.kyc.name_index:MATCHES_MAX": (
-        "exchange.services.identity.kyc.screening"
-    ),
-    "exchange.services.identity.kyc.servicer:FIELD_CHARS_MAX NOTE_CHARS_MAX": (
-        "exchange.services.identity.kyc.checks"
-    ),
+    "exchange.services.identity.kyc.name_index:MATCHES_MAX": ".screening",
+    "exchange.services.identity.kyc.servicer:FIELD_CHARS_MAX NOTE_CHARS_MAX": ".checks",
     "exchange.services.identity.kyc.servicer:NAMES_MAX": "exchange.files.sanctions",
-    "exchange.services.identity.sign_in.servicer:HASHES_AT_ONCE PASSWORD_CHARS": (
-        "exchange.services.identity.sign_in.logins"
-    ),
+    "exchange.services.identity.sign_in.servicer:HASHES_AT_ONCE PASSWORD_CHARS": ".logins",
     "exchange.services.identity.sign_in.sessions": "exchange.services.identity.sessions",
     "exchange.services.identity.sign_in.throttle": "exchange.services.identity.throttle",
     "exchange.services.marketdata.adjustments:ADJUSTING Adjustment NAMESPACE adjusted": (
@@ -366,40 +322,23 @@ MOVED = {
     "exchange.services.surveillance.detection.monitor": (
         "exchange.services.surveillance.monitoring.monitor"
     ),
-    "exchange.services.surveillance.monitoring.monitor:ITEMS_MAX SWEEP_EVENTS TAPE_MAX": (
-        "exchange.services.surveillance.monitoring.memory"
-    ),
-    "exchange.services.surveillance.monitoring.monitor:MATCHED_NS TYPICAL_ORDERS": (
-        "exchange.services.surveillance.monitoring.tracker"
-    ),
     "exchange.services.runtime.native": "exchange.native.topics",
-    "exchange.services.web.binance.account:MyTrades my_trades": (
-        "exchange.services.web.binance.history"
-    ),
+    "exchange.services.surveillance.monitoring.monitor:ITEMS_MAX SWEEP_EVENTS TAPE_MAX": ".memory",
+    "exchange.services.surveillance.monitoring.monitor:MATCHED_NS TYPICAL_ORDERS": ".tracker",
+    "exchange.services.web.binance.account:MyTrades my_trades": ".history",
     "exchange.services.web.binance.account:PPM_DECIMALS account_of fee_schedules own_account": (
         "exchange.services.web.trading.account"
     ),
-    "exchange.services.web.binance.endpoints:Millis": (
-        "exchange.services.web.binance.endpoints:Moment"
-    ),
+    "exchange.services.web.binance.endpoints:Millis": ".endpoints:Moment",
     "exchange.services.web.binance.exit_limits": "exchange.services.web.trading.checks",
     "exchange.services.web.binance.list_placement": "exchange.services.web.trading.lists",
     "exchange.services.web.binance.market_data:Depth depth": "exchange.services.web.binance.depth",
-    "exchange.services.web.binance.market_data:Klines klines": (
-        "exchange.services.web.binance.klines"
-    ),
-    "exchange.services.web.binance.market_data:Period STATUSES Symbols": (
-        "exchange.services.web.binance.selection"
-    ),
-    "exchange.services.web.binance.market_data:Trades aggregate_trades trades": (
-        "exchange.services.web.binance.history"
-    ),
-    "exchange.services.web.binance.market_data:book_ticker day_ticker price_ticker": (
-        "exchange.services.web.binance.tickers"
-    ),
-    "exchange.services.web.binance.market_data:exchange_info ping server_time system_status": (
-        "exchange.services.web.binance.exchange_info"
-    ),
+    "exchange.services.web.binance.market_data:Klines klines": ".klines",
+    "exchange.services.web.binance.market_data:Period STATUSES Symbols": ".selection",
+    "exchange.services.web.binance.market_data:Trades aggregate_trades trades": ".history",
+    "exchange.services.web.binance.market_data:book_ticker day_ticker price_ticker": ".tickers",
+    "exchange.services.web.binance.market_data:exchange_info ping server_time": ".exchange_info",
+    "exchange.services.web.binance.market_data:system_status": ".exchange_info",
     "exchange.services.web.binance.order_lists:LEGS_WITHIN_S PAGE Records SEARCHED_MAX legs_of": (
         "exchange.services.web.trading.orders"
     ),
@@ -418,29 +357,19 @@ MOVED = {
     "exchange.services.web.binance.placement:require_untriggered": (
         "exchange.services.web.trading.checks"
     ),
-    "exchange.services.web.binance.shapes:LIFETIMES ORDER_TYPES STP_MODES TYPE_NAMES": (
-        "exchange.services.web.binance.order_shapes"
-    ),
-    "exchange.services.web.binance.shapes:fill_fields order_fields": (
-        "exchange.services.web.binance.order_shapes"
-    ),
+    "exchange.services.web.binance.shapes:LIFETIMES ORDER_TYPES STP_MODES": ".order_shapes",
+    "exchange.services.web.binance.shapes:TYPE_NAMES fill_fields order_fields": ".order_shapes",
     "exchange.services.web.binance.sockets": "exchange.services.web.binance.stream_socket",
     "exchange.services.web.binance.streams:DEPTH": "exchange.services.web.binance.depth",
     "exchange.services.web.binance.tags": "exchange.services.web.trading.tags",
     "exchange.services.web.binance.trading:all_orders": "exchange.services.web.binance.history",
-    "exchange.services.web.binance.user_data:EXECUTIONS FILL ORDER": (
-        "exchange.services.web.binance.order_events"
-    ),
+    "exchange.services.web.binance.user_data:EXECUTIONS FILL ORDER": ".order_events",
     "exchange.services.web.gateway:COUNTDOWNS_PER_S": "exchange.services.web.binance.gateway",
     "exchange.services.web.http.guard": "exchange.services.web.guard",
     "exchange.services.web.http.proxies": "exchange.services.web.proxies",
-    "exchange.services.web.market.order_entry:BATCH_MAX IDLE_S": (
-        "exchange.services.web.market.key_session"
-    ),
+    "exchange.services.web.market.order_entry:BATCH_MAX IDLE_S": ".key_session",
     "exchange.services.web.problems:invalid": "exchange.errors",
-    "exchange.services.web.routes.accounts:FillFilter FillPage list_fills": (
-        "exchange.services.web.routes.order_history"
-    ),
+    "exchange.services.web.routes.accounts:FillFilter FillPage list_fills": ".order_history",
     "exchange.services.web.routes.identity:install": "exchange.services.web.routes.callbacks",
     "exchange.services.web.streaming.protocol": "exchange.services.web.websocket",
     "exchange.services.web.trading.lists:place_former_oco place_oco place_oto place_otoco": (
@@ -449,6 +378,11 @@ MOVED = {
     "exchange.sim.native:EXTENSION SOURCES": "exchange.native.topics",
     "exchange.superseded": "exchange.node.data.superseded",
     "replication.errands": "replication.background_io",
+}
+MOVED |= {
+    old: old.partition(":")[0].rpartition(".")[0] + new
+    for old, new in MOVED.items()
+    if new.startswith(".")
 }
 MOVED |= {
     f"{package.rpartition('.')[0]}.{module}": f"{package}.{module}"
