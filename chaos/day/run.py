@@ -29,11 +29,7 @@ from chaos.faults.fault import Bent, Broken
 from chaos.rig.access import OPEN
 from chaos.rig.process import NodeDied
 from chaos.runs.report import DaySummary
-from exchange.client import (
-    ClientError,
-    RefusedError,
-    instrument,
-)
+from exchange.client import ClientError, RefusedError, instrument
 from exchange.client.clearing_calls import Clearing
 from exchange.errors import ExchangeError
 from exchange.model.enums import Phase

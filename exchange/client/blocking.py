@@ -7,12 +7,7 @@ only while its next item is waited for.
 from __future__ import annotations
 
 import copy
-from collections.abc import (
-    Callable,
-    Coroutine,
-    Iterable,
-    Sequence,
-)
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from functools import wraps
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, cast
 

@@ -5,12 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import threading
-from collections.abc import (
-    Awaitable,
-    Callable,
-    Coroutine,
-    Iterator,
-)
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from concurrent.futures import Future, wait
 from functools import wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar

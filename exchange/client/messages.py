@@ -12,13 +12,7 @@ from typing import Any
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
 
-from exchange.api.v1.admin_service_pb2 import (
-    Account,
-    KillSwitch,
-    KillTarget,
-    Member,
-    TradingRules,
-)
+from exchange.api.v1.admin_service_pb2 import Account, KillSwitch, KillTarget, Member, TradingRules
 from exchange.api.v1.asset_service_pb2 import AmountOwed, TransferLeg
 from exchange.api.v1.cluster_service_pb2 import (
     CompareDigestsResponse,

@@ -7,13 +7,7 @@ import logging
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol, cast
 
-from exchange.fix.codec import (
-    MESSAGE_BYTES_MAX,
-    Decoder,
-    GarbledError,
-    Message,
-    TooLargeError,
-)
+from exchange.fix.codec import MESSAGE_BYTES_MAX, Decoder, GarbledError, Message, TooLargeError
 from exchange.fix.journal import commit_each
 from exchange.fix.session import Session, State
 

@@ -6,10 +6,7 @@ from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
 from grpc_reflection.v1alpha import reflection
-from grpc_reflection.v1alpha.reflection_pb2 import (
-    ServerReflectionRequest,
-    ServerReflectionResponse,
-)
+from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest, ServerReflectionResponse
 
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.dispatch import strangers_call

@@ -35,12 +35,7 @@ from exchange.model.market.instrument import (
     mask_of,
 )
 from exchange.model.notation.price_scale import PriceScale, tick_rows
-from exchange.model.units import (
-    CASH_DECIMALS,
-    LARGE_QTY_MAX,
-    QTY_DECIMALS_MAX,
-    QTY_MAX,
-)
+from exchange.model.units import CASH_DECIMALS, LARGE_QTY_MAX, QTY_DECIMALS_MAX, QTY_MAX
 from exchange.scenario.decimals import decimals_of, nanoseconds, to_integer, to_price
 from exchange.scenario.faults import NotSupportedFault, StatementFault
 from exchange.scenario.venue import Venue

@@ -8,14 +8,7 @@ from dataclasses import replace
 
 from exchange.scenario.faults import MalformedScenario, StatementFault, located
 from exchange.scenario.grammar import COMMANDS, EXPECTATIONS, LOOKS, SETUP, STATEMENTS, Form
-from exchange.scenario.statement import (
-    Expectation,
-    Kind,
-    LevelLine,
-    Scenario,
-    Statement,
-    Words,
-)
+from exchange.scenario.statement import Expectation, Kind, LevelLine, Scenario, Statement, Words
 
 _COMMENT = re.compile(r"(?:^|\s)#.*$")
 _COUNT = re.compile(r"x([0-9]{1,9})")

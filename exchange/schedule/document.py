@@ -15,13 +15,7 @@ from exchange.model.enums import AssetClass, Phase
 from exchange.model.market.trading_rules import ScheduleStep
 from exchange.model.notation.spelling import choose
 from exchange.schedule.faults import ScheduleFault, TimeFault
-from exchange.schedule.moments import (
-    parse_length,
-    parse_moment,
-    show_length,
-    show_moment,
-    zone_of,
-)
+from exchange.schedule.moments import parse_length, parse_moment, show_length, show_moment, zone_of
 from exchange.schedule.templates import Plan
 
 FORMAT = 1

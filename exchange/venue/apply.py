@@ -21,12 +21,7 @@ from exchange.venue.edition import configured_overrides, plan_edition
 from exchange.venue.fields import FieldError, Values
 from exchange.venue.instruments import plan_fees, plan_instrument
 from exchange.venue.listing_values import ListingValues
-from exchange.venue.members import (
-    plan_account,
-    plan_member,
-    plan_restriction,
-    warn_of_mistakes,
-)
+from exchange.venue.members import plan_account, plan_member, plan_restriction, warn_of_mistakes
 from exchange.venue.perpetuals import plan_perpetual
 from exchange.venue.risk import plan_margin, plan_matching, plan_runaway
 from exchange.venue.schedules import plan_schedules

@@ -10,13 +10,7 @@ import click
 from cli.commands.market.venue import apply_source, import_options
 from cli.framework.params import NUMBER, Whole
 from cli.framework.settings import changed, clear_option
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, request_id_option, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

@@ -8,14 +8,7 @@ from typing import Any
 import click
 
 from cli.framework.params import CODE, NUMBER
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    reason_option,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, reason_option, request_id_option, with_app
 
 
 @click.command("owe", cls=Verb, context_settings={"ignore_unknown_options": True})

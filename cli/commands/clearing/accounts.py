@@ -16,13 +16,7 @@ from cli.commands.clearing.calls import (
     to_option,
 )
 from cli.framework.params import NUMBER, Whole
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, request_id_option, with_app
 
 
 @click.command("trades", cls=Verb)

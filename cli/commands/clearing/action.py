@@ -6,21 +6,9 @@ from typing import Any
 
 import click
 
-from cli.commands.clearing.calls import (
-    account_option,
-    change,
-    rows,
-    show,
-)
+from cli.commands.clearing.calls import account_option, change, rows, show
 from cli.framework.params import NUMBER, Whole
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    noun,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
 action = noun("action", "Corporate actions: dividends, splits, mergers.")
 KINDS = (

@@ -8,25 +8,13 @@ from typing import Any
 
 import click
 
-from cli.commands.clearing.calls import (
-    account_option,
-    call,
-    from_option,
-    rows,
-    show,
-    to_option,
-)
+from cli.commands.clearing.calls import account_option, call, from_option, rows, show, to_option
 from cli.framework.exit_codes import REFUSED, UNHEALTHY
 from cli.framework.output import warn
 from cli.framework.params import NUMBER
 from cli.framework.tables import column_options
 from cli.framework.times import date_order_option
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, with_app
 from exchange.errors import OperatorFault
 from storage.durable import write_durably
 

@@ -6,22 +6,10 @@ from typing import Any
 
 import click
 
-from cli.commands.clearing.calls import (
-    account_option,
-    change,
-    rows,
-    show,
-)
+from cli.commands.clearing.calls import account_option, change, rows, show
 from cli.framework.confirm import confirm
 from cli.framework.params import CODE, NUMBER, Whole
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    request_id_option,
-    with_app,
-    yes_option,
-)
+from cli.framework.verb import App, Verb, member_option, request_id_option, with_app, yes_option
 
 
 @click.command("fails", cls=Verb)

@@ -10,22 +10,10 @@ from typing import Any
 
 import click
 
-from cli.commands.clearing.calls import (
-    account_option,
-    call,
-    change,
-    rows,
-    show,
-)
+from cli.commands.clearing.calls import account_option, call, change, rows, show
 from cli.framework.params import NUMBER, Whole
 from cli.framework.times import DATE
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, request_id_option, with_app
 
 ADVANCE_DAYS_MAX = 400
 IDLE_WAIT_S = 60

@@ -9,14 +9,7 @@ import click
 from cli.commands.market.auction import call_cells
 from cli.framework.output import enum_name
 from cli.framework.scales import Scale
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    noun,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

@@ -6,14 +6,7 @@ import click
 
 from cli.framework.params import NUMBER
 from cli.framework.times import LENGTH, show_span, show_time
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    noun,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
 marks = noun("marks", "Supply and show the prices that positions are valued at.")
 

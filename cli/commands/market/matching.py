@@ -9,14 +9,7 @@ import click
 from cli.framework.params import NUMBER, Whole
 from cli.framework.settings import changed, clear_option
 from cli.framework.times import LENGTH, show_time
-from cli.framework.verb import (
-    App,
-    Verb,
-    member_option,
-    noun,
-    request_id_option,
-    with_app,
-)
+from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

@@ -14,13 +14,7 @@ import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.channel.order_channel import Ending, Lane, LaneKey, OrderChannel
-from exchange.client.errors import (
-    ClientError,
-    Fault,
-    OverloadedError,
-    UnavailableError,
-    read_fault,
-)
+from exchange.client.errors import ClientError, Fault, OverloadedError, UnavailableError, read_fault
 from exchange.client.orders.commands import Command
 from exchange.client.orders.session import LOGON_S, OrderSession, put_command
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller

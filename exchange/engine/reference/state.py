@@ -28,11 +28,7 @@ from exchange.engine.reference.control.timers import TimerKind, Timers
 from exchange.engine.reference.dark.dark_book import DarkBook
 from exchange.engine.reference.orders.bracket_book import BracketBook
 from exchange.engine.reference.orders.contingent import is_contingent
-from exchange.engine.reference.orders.idempotency import (
-    NAMING,
-    RememberedOrder,
-    RememberedRequest,
-)
+from exchange.engine.reference.orders.idempotency import NAMING, RememberedOrder, RememberedRequest
 from exchange.engine.reference.orders.order_names import OrderNames
 from exchange.engine.reference.orders.quote_book import QuoteBook
 from exchange.engine.reference.perpetuals.books import Contract, PerpetualBooks

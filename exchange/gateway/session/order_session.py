@@ -16,9 +16,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from typing import Any
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.errors import (
-    NotServing,
-)
+from exchange.errors import NotServing
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
 from exchange.gateway.session.session_machine import SessionMachine

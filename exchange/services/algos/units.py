@@ -6,11 +6,7 @@ from decimal import Decimal
 
 from exchange.errors import invalid
 from exchange.model.market.instrument import Instrument
-from exchange.model.notation.decimals import (
-    decimal_text,
-    field_units,
-    parse_decimal,
-)
+from exchange.model.notation.decimals import decimal_text, field_units, parse_decimal
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
 

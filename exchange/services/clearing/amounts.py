@@ -9,9 +9,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 
 from exchange.model.market.instrument import Instrument
-from exchange.model.notation.decimals import (
-    decimal_text,
-)
+from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS
 
 ONE: int = 10**CASH_DECIMALS

@@ -8,9 +8,7 @@ from fractions import Fraction
 from exchange.errors import ClientFault, invalid
 from exchange.model.market.corporate_action import RATIO_MAX, RATIO_TERM_MAX
 from exchange.model.market.instrument import Instrument
-from exchange.model.notation.decimals import (
-    field_units,
-)
+from exchange.model.notation.decimals import field_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 from exchange.schedule.moments import field_date

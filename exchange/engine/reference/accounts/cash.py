@@ -20,12 +20,7 @@ from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.order_holds import is_frozen
 from exchange.engine.reference.risk.requirements import has_own_margin
 from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import (
-    appraise,
-    position_value,
-    supposing,
-    uncovered,
-)
+from exchange.engine.reference.risk.valuation import appraise, position_value, supposing, uncovered
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
 from exchange.model.market.instrument import is_currency

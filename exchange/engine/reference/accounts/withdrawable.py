@@ -5,10 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.risk.asset_rates import asset_links, from_root, rate_of
 from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.order_holds import is_frozen
-from exchange.engine.reference.risk.valuation import (
-    Worth,
-    appraise,
-)
+from exchange.engine.reference.risk.valuation import Worth, appraise
 from exchange.engine.reference.state import State
 from exchange.model.money.risk import AccountLimits, AccountType
 

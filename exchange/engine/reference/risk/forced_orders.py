@@ -26,13 +26,7 @@ from exchange.engine.reference.risk.price_protection import reach_of_forced
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CommandKind, NewOrder
-from exchange.model.enums import (
-    CancelReason,
-    OrdType,
-    Side,
-    StpMode,
-    TimeInForce,
-)
+from exchange.model.enums import CancelReason, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Accepted, EventKind
 
 

@@ -40,13 +40,7 @@ from exchange.engine.reference.risk.runaway import review_losses
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import held_qty, position_value
 from exchange.engine.reference.state import State
-from exchange.model.enums import (
-    AssetClass,
-    CancelReason,
-    InstrumentStatus,
-    Phase,
-    Side,
-)
+from exchange.model.enums import AssetClass, CancelReason, InstrumentStatus, Phase, Side
 from exchange.model.money.risk import AccountType, MarginCallStatus
 from exchange.model.money.risk_event import MarginCall, VariationSettled
 from exchange.model.versions.rules_version import RULES_10

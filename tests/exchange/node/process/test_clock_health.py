@@ -8,7 +8,7 @@ import pytest
 
 from exchange.client import AsyncClient
 from exchange.config.node_config import ClockConfig, NodeConfig
-from exchange.node import build_node
+from exchange.node.composition import build_node
 from exchange.node.process import clock_health
 from exchange.node.process.clock_health import ClockHealth, chrony_error_ns
 from tests.waiting import eventually

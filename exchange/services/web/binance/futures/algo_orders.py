@@ -14,10 +14,7 @@ from exchange.model.units import QTY_MAX
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
-from exchange.services.web.binance.errors import (
-    CANCEL_REJECTED,
-    ORDER_REJECTED,
-)
+from exchange.services.web.binance.errors import CANCEL_REJECTED, ORDER_REJECTED
 from exchange.services.web.binance.futures.order_entry import cancel_live, live_orders
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, stored_algo_view
 from exchange.services.web.binance.futures.tickets import AlgoTicket

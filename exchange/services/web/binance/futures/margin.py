@@ -17,10 +17,7 @@ from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.web.binance.endpoints import Caller, Json, Moment, endpoint
-from exchange.services.web.binance.errors import (
-    Refusal,
-    not_served,
-)
+from exchange.services.web.binance.errors import Refusal, not_served
 from exchange.services.web.binance.futures.account import symbol_settings
 from exchange.services.web.binance.futures.contracts import notional_cap, number
 from exchange.services.web.binance.futures.records import income_rows, transaction_id

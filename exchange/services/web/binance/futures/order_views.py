@@ -14,12 +14,7 @@ from exchange.services.web.binance import order_shapes
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.order_shapes import STP_NAMES
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.trading.tags import (
-    CLOSE_POSITION,
-    FUTURES_KINDS,
-    Row,
-    read_tags,
-)
+from exchange.services.web.trading.tags import CLOSE_POSITION, FUTURES_KINDS, Row, read_tags
 
 ALGO_TYPES = {
     "STOP": OrdType.STOP_LIMIT,

@@ -26,15 +26,10 @@ from exchange.services.web.binance.futures.order_views import (
     order_view,
     stored_algo_view,
 )
-from exchange.services.web.binance.order_shapes import (
-    fill_fields,
-)
+from exchange.services.web.binance.order_shapes import fill_fields
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import Window
-from exchange.services.web.decoding import (
-    Limit,
-    Name,
-)
+from exchange.services.web.decoding import Limit, Name
 from exchange.services.web.trading.account import account_of
 
 SEARCHED_MAX = 50_000

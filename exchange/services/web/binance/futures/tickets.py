@@ -11,30 +11,19 @@ from exchange.model.enums import Side
 from exchange.model.notation.decimals import field_units
 from exchange.model.notation.spelling import one_of
 from exchange.services.web.binance.endpoints import Json, Moment, start_ns
-from exchange.services.web.binance.errors import (
-    Refusal,
-    not_served,
-)
+from exchange.services.web.binance.errors import Refusal, not_served
 from exchange.services.web.binance.futures.order_views import (
     ALGO_TYPES,
     LIFETIMES,
     PERCENT_DECIMALS,
 )
-from exchange.services.web.binance.order_shapes import (
-    STP_MODES,
-)
+from exchange.services.web.binance.order_shapes import STP_MODES
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import (
-    check_given,
-)
+from exchange.services.web.binance.placement import check_given
 from exchange.services.web.binance.selection import OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Name, convert
 from exchange.services.web.market.order_requests import NewOrder
-from exchange.services.web.trading.tags import (
-    CLOSE_POSITION,
-    FUTURES,
-    Tags,
-)
+from exchange.services.web.trading.tags import CLOSE_POSITION, FUTURES, Tags
 
 CALLBACK_BP_MAX = 1000
 

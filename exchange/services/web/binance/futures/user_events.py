@@ -17,9 +17,7 @@ from exchange.services.web.binance.futures.order_views import algo_view, is_algo
 from exchange.services.web.binance.futures.records import Profits, realised
 from exchange.services.web.binance.movements import FuturesChange, Movement
 from exchange.services.web.binance.order_events import EXECUTIONS, OrderEvents, orders_at_start
-from exchange.services.web.binance.order_shapes import (
-    fill_fields,
-)
+from exchange.services.web.binance.order_shapes import fill_fields
 from exchange.services.web.binance.pairs import Pair, Style
 from exchange.services.web.binance.shapes import Updates, abbreviated
 from exchange.services.web.market.account_views import new_reports
