@@ -263,6 +263,8 @@ MOVED = {
     "exchange.ledger.told_trades": "exchange.ledger.reported_trades",
     "exchange.market.late_fold": "exchange.node.market.deferred_feeds",
     "exchange.model.former_terms:NAMESPACE": f"{_NAMESPACES}:FORMER_TERMS",
+    "exchange.model.histories:NAMESPACE": f"{_NAMESPACES}:HISTORIES",
+    "exchange.model.histories:forks": "exchange.feeds.refdata.records",
     "exchange.model.identity:SESSION_SCOPES": _NAMESPACES,
     "exchange.model.payments:ASSETS": _NAMESPACES,
     "exchange.model.shard_moves:DRIFT INBOX MOVES OUTBOX PROBLEMS RECEIVED REPAIRED SENT STEPS": (

@@ -22,8 +22,8 @@ from exchange.feeds.readers.cadence import Cadence
 from exchange.feeds.readers.event_feed import EventFeed
 from exchange.feeds.readers.read_scheduler import Turns
 from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import forks
 from exchange.model.batches.batch import EventBatch
-from exchange.model.store.histories import forks
 
 
 class Projections:

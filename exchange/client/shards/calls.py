@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, Self, TypeVar, cast
@@ -15,6 +14,7 @@ from exchange.client.transport.caller import Caller
 from exchange.client.transport.endpoints import parse_endpoints
 from exchange.model.store.namespaces import SELF
 from exchange.model.store.shards import HOME_KEY, PINNED, ROWS_MAX
+from exchange.model.versions.stored_format import decode_stored
 
 T = TypeVar("T")
 
@@ -114,7 +114,9 @@ class ShardCalls(Caller):
         # The venue keeps the id that its home shard had at first, also after a restore.
         request = GetRecordRequest(namespace=SELF, key=HOME_KEY)
         stored = (await home._call(home._route.stub("RecordService").GetRecord, request)).record
-        venue_id = json.loads(stored.value) if stored.value else status.header.cluster_id
+        venue_id = status.header.cluster_id
+        if stored.value:
+            venue_id = decode_stored(f"record {SELF} {HOME_KEY!r}", stored.value, str, "replace it")
 
         async def join(client: ShardCalls, row: pb.Shard, known: Iterable[pb.Shard]) -> None:
             request = pb.JoinShardRequest(

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import logging
 from fractions import Fraction
 from typing import Annotated, NamedTuple
 
 import msgspec
 
 from exchange.feeds.market.candles import Bar
-from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.records import Records, read_record
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.store.namespaces import ADJUSTMENTS as NAMESPACE
 from exchange.model.store.record_store import RecordChanged
-
-log = logging.getLogger("lockstep.marketdata")
 
 ADJUSTING = kinds_of(InstrumentSplit, RecordChanged)
 
@@ -49,23 +46,24 @@ def adjustment_record(
     return NAMESPACE, key, msgspec.json.encode(stored)
 
 
+def watch_adjustments(records: Records) -> None:
+    """Note the records that `adjustments_in` skips, for the alarm and `Records.require`."""
+    records.watch(NAMESPACE, _Stored)
+
+
 def adjustments_in(batch: EventBatch) -> list[Adjustment]:
     """The splits and adjustment records of a batch."""
     found = []
     for seq, _, event in batch.of_kinds(ADJUSTING):
+        stored = None
         match event:
             case InstrumentSplit(instrument_id=number, num=num, den=den):
                 stored = _Stored(number, (den, num), (num, den))
             case RecordChanged(deleted=0, record=record) if record.namespace == NAMESPACE:
-                try:
-                    stored = decode_record(NAMESPACE, record.key, record.value, _Stored)
-                except UnreadableRecord as error:
-                    log.warning("history is not adjusted: %s", error)
-                    continue
-            case _:
-                continue
-        factors = Fraction(*stored.price), Fraction(*stored.qty)
-        found.append(Adjustment(seq, batch.head.ts_ns, stored.instrument_id, *factors))
+                stored = read_record(NAMESPACE, record.key, record.value, _Stored)
+        if stored:
+            factors = Fraction(*stored.price), Fraction(*stored.qty)
+            found.append(Adjustment(seq, batch.head.ts_ns, stored.instrument_id, *factors))
     return found
 
 

@@ -33,7 +33,14 @@ from exchange.model.money.risk_event import (
     MemberLimitsChanged,
     RestrictionChanged,
 )
-from exchange.model.store.namespaces import POLICIES, SELF, SHARED_NAMESPACES
+from exchange.model.store.histories import Fork
+from exchange.model.store.namespaces import (
+    FORMER_TERMS,
+    HISTORIES,
+    POLICIES,
+    SELF,
+    SHARED_NAMESPACES,
+)
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, implied_edition
 from exchange.model.venue.venue_settings import EDITION
@@ -66,6 +73,8 @@ class Directory:
         self.records = Records()
         self.shards = ShardMap(self.records)
         self.versions = InstrumentVersions()
+        self.records.watch(HISTORIES, Fork)
+        self.records.watch(FORMER_TERMS, Instrument)
         self.rules_version = NEWEST_RULES
         self.has_scaled = False  # whether any instrument has had its own price scale
         self._instruments: dict[int, Instrument] = {}
@@ -200,6 +209,15 @@ class Directory:
     def instrument_at(self, instrument_id: int, seq: int) -> Instrument | None:
         """An instrument with the names and units that it had at an event of this log."""
         return self.versions.at(instrument_id, seq) or self._instruments.get(instrument_id)
+
+    def require_terms(self, instrument_id: int, seq: int) -> None:
+        """Raise UnreadableRecord if the record of an instrument's terms at an event is lost."""
+
+        def ends_later(key: str) -> bool:
+            number, _, end = key.partition(".")
+            return number == str(instrument_id) and end.isdecimal() and seq <= int(end)
+
+        self.records.require(FORMER_TERMS, ends_later)
 
     def named_at(self, symbol: str, seq: int) -> Instrument | None:
         """As `instrument_at`, for the instrument that has a symbol or else had it last."""

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import logging
 from bisect import bisect_right, insort
 from operator import itemgetter
 
-from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_record
+from exchange.feeds.refdata.records import Records
 from exchange.model.market.instrument import Instrument
 from exchange.model.store.namespaces import FORMER_TERMS as NAMESPACE
 
@@ -29,10 +28,8 @@ class InstrumentVersions:
         """Replace the contents."""
         self._versions, self._by_symbol, self.changed_seq = {}, {}, 0
         for key, record in sorted(records.items(NAMESPACE), key=lambda one: one[1].version):
-            try:
-                self.add(record.version, decode_record(NAMESPACE, key, record.value, Instrument))
-            except UnreadableRecord as error:
-                logging.getLogger("lockstep.directory").warning("former terms are lost: %s", error)
+            if former := records.decoded(NAMESPACE, key, Instrument):
+                self.add(record.version, former)
 
     def add(self, until_seq: int, former: Instrument) -> None:
         """Keep the version that was in force before an event."""

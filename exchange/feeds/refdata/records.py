@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from sortedcontainers import SortedDict
 
 from exchange.errors import ClientFault
+from exchange.model.store.histories import Fork
+from exchange.model.store.namespaces import HISTORIES, SKIPPED, declared
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
+Decode = Callable[[str, bytes], T]
 
 _VERSION_BYTES = 8
 """Version and value share one object: fewer cache misses, and no work for the garbage collector."""
@@ -25,11 +29,26 @@ class UnreadableRecord(ClientFault):
 
 
 def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
-    """A record's JSON value. Raises UnreadableRecord."""
+    """A record's JSON value, in a version that the registry knows. Raises UnreadableRecord."""
+    what, newest = f"record {namespace} {key!r}", declared(namespace).version
     try:
-        return decode_stored(f"record {namespace} {key!r}", value, kind, "it must be replaced")
+        return decode_stored(what, value, kind, "it must be replaced", newest)
     except Unreadable as error:
-        raise UnreadableRecord(f"{error}. `exctl record put` replaces a record") from error
+        fix = "`exctl record put` replaces a record, and `exctl record delete` removes it"
+        raise UnreadableRecord(f"{error}. {fix}") from error
+
+
+def read_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T | None:
+    """As `decode_record`, but None where the registry skips an unreadable record.
+
+    For values from events. The namespace's owner raises the alarm, through `Records.watch`.
+    """
+    try:
+        return decode_record(namespace, key, value, kind)
+    except UnreadableRecord:
+        if declared(namespace).if_unreadable is not SKIPPED:
+            raise
+        return None
 
 
 class Record(NamedTuple):
@@ -44,24 +63,32 @@ class Records:
 
     Attributes:
         changes: grows with every change, so that what was derived from records can be cached.
+        unreadable: by namespace and key, why a record could not be read, until it changes. The
+            node and the service runtime raise the alarm `unreadable` from it.
     """
 
     def __init__(self) -> None:
         self._spaces: defaultdict[str, Any] = defaultdict(SortedDict)
+        self._watched: dict[str, Decode[object]] = {}
+        self.unreadable: dict[tuple[str, str], str] = {}
         self.changes = 0
 
     def put(self, namespace: str, key: str, record: Record | None) -> None:
         """Apply a change; None deletes."""
         self.changes += 1
+        self.unreadable.pop((namespace, key), None)
         if record is None:
             self._spaces[namespace].pop(key, None)
         else:
             self._spaces[namespace][key] = record.version.to_bytes(_VERSION_BYTES) + record.value
+            if check := self._watched.get(namespace):
+                self._read(namespace, key, check, None)
 
     def clear(self) -> None:
         """Forget all records."""
         self.changes += 1
         self._spaces.clear()
+        self.unreadable.clear()
 
     def get(self, namespace: str, key: str) -> Record | None:
         """One record."""
@@ -74,15 +101,40 @@ class Records:
         return found.version if found else 0
 
     def decoded(self, namespace: str, key: str, kind: type[T]) -> T | None:
-        """A record's value, decoded from JSON; None if absent. Raises UnreadableRecord."""
-        packed = self._spaces[namespace].get(key)
-        return decode_record(namespace, key, packed[_VERSION_BYTES:], kind) if packed else None
+        """A record's JSON value; None if absent. Raises UnreadableRecord, unless it is skipped."""
+        found = self.decoded_or(namespace, key, kind, None)
+        why = self.unreadable.get((namespace, key)) if found is None else None
+        if why and declared(namespace).if_unreadable is not SKIPPED:
+            raise UnreadableRecord(why)
+        return found
 
-    def decoded_or(self, namespace: str, key: str, kind: type[T], unreadable: T) -> T | None:
+    def decoded_or(self, namespace: str, key: str, kind: type[T], unreadable: T | None) -> T | None:
         """As `decoded`, with a safe value in place of a record that cannot be read."""
+        return self._read(namespace, key, partial(decode_record, namespace, kind=kind), unreadable)
+
+    def values(self, namespace: str, kind: type[T]) -> list[T]:
+        """As `decoded`, for all records of a namespace in key order."""
+        found = (self.decoded(namespace, key, kind) for key in self._spaces[namespace])
+        return [one for one in found if one is not None]
+
+    def watch(self, namespace: str, kind: Any = Any, decode: Decode[object] | None = None) -> None:
+        """Check a namespace's records now and as they change, as JSON unless `decode` is given."""
+        check = self._watched[namespace] = decode or partial(decode_record, namespace, kind=kind)
+        for key in self._spaces[namespace]:
+            self._read(namespace, key, check, None)
+
+    def require(self, namespace: str, is_needed: Callable[[str], bool] = bool) -> None:
+        """Raise UnreadableRecord if a record with a needed key was found to be unreadable."""
+        for (space, key), why in self.unreadable.items():
+            if space == namespace and is_needed(key):
+                raise UnreadableRecord(why)
+
+    def _read(self, namespace: str, key: str, decode: Decode[T], unreadable: T | None) -> T | None:
+        packed = self._spaces[namespace].get(key)
         try:
-            return self.decoded(namespace, key, kind)
-        except UnreadableRecord:
+            return decode(key, packed[_VERSION_BYTES:]) if packed else None
+        except UnreadableRecord as error:
+            self.unreadable[namespace, key] = error.message
             return unreadable
 
     def count(self, namespace: str) -> int:
@@ -93,6 +145,18 @@ class Records:
         """The records of a namespace in key order. Do not await while iterating."""
         space = self._spaces[namespace]
         return ((key, _unpack(space[key])) for key in space.irange(after, inclusive=(False, True)))
+
+
+def forks(records: Records) -> list[Fork]:
+    """The readable forks that lead to the present history, oldest first."""
+    return records.values(HISTORIES, Fork)
+
+
+def require_forks(records: Records, seq: int = 0) -> None:
+    """Raise UnreadableRecord if an unreadable fork may have lost the event `seq`."""
+    records.require(
+        HISTORIES, lambda key: key.isdecimal() and seq < int(key) <= records.version(HISTORIES, key)
+    )
 
 
 def _unpack(packed: bytes) -> Record:

@@ -20,11 +20,10 @@ from google.protobuf.message import DecodeError
 
 from exchange.api.v1.options_pb2 import Rules
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record, forks, require_forks
 from exchange.feeds.refdata.shard_map import ShardMap
 from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.reject import RejectReason
-from exchange.model.store import histories
 from exchange.model.store.namespaces import COMPARED, CONTROLS, SELF
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.store.shards import (
@@ -114,7 +113,8 @@ class ShardGuard:
     def _refuse_new_ids(self) -> None:
         """After a fork of home, the next ids may belong to accounts that only other shards have."""
         records = self._directory.records
-        newest = max((fork.first_seq for fork in histories.forks(records)), default=0)
+        require_forks(records)
+        newest = max((fork.first_seq for fork in forks(records)), default=0)
         for name in self._shards.entries() if newest else ():
             if name != self._shards.own and (records.decoded(COMPARED, name, int) or 0) < newest:
                 raise ClientFault(
@@ -221,10 +221,7 @@ class ShardGuard:
 
     def _last(self, scope: str) -> Control | None:
         """None also for an unreadable one, which an operator's command must supersede."""
-        try:
-            return self._directory.records.decoded(CONTROLS, scope, Control)
-        except UnreadableRecord:
-            return None
+        return self._directory.records.decoded_or(CONTROLS, scope, Control, None)
 
     async def _remember(self, scope: str, control: Control) -> None:
         last = self._last(scope)

@@ -97,7 +97,8 @@ def is_inherited(core: Core, key: str) -> bool:
 
 async def mark_inherited(core: Core, call: Call, key: str, *, inherited: bool) -> None:
     """Record where a control of a sub-account came from."""
-    if is_inherited(core, key) != inherited:
+    # An unreadable mark is replaced, or it would keep a stop from the remaining sub-accounts.
+    if bool(core.directory.records.decoded_or(INHERITED, key, bool, not inherited)) != inherited:
         await write_record(core, call, INHERITED, key, inherited)
 
 

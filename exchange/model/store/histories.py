@@ -6,13 +6,10 @@ have used. A sequence number therefore names its history, and one in the gap is 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from typing import Final, Protocol
+from collections.abc import Iterable
+from typing import Final
 
 import msgspec
-
-from exchange.model.store.namespaces import HISTORIES as NAMESPACE
-from exchange.model.versions.stored_format import decode_stored
 
 BASE_SINCE_NS: Final = 1_767_225_600_000_000_000
 """2026-01-01, from which the first number of a new history grows with log time."""
@@ -63,27 +60,10 @@ class HistoryStarted(msgspec.Struct, frozen=True, gc=False):
     fork: Fork
 
 
-class _Stored(Protocol):
-    @property
-    def value(self) -> bytes: ...
-
-
-class _Records(Protocol):
-    def items(self, namespace: str) -> Iterator[tuple[str, _Stored]]: ...
-
-
 def next_base(last: int, now_ns: int) -> int:
     """The first number of a new history, for a counter that stands at `last`."""
     by_time = (now_ns - BASE_SINCE_NS) // BASE_STEP_NS
     return by_time if last + 1 < by_time <= BASE_MAX else last + JUMP
-
-
-def forks(records: _Records) -> list[Fork]:
-    """All forks that lead to the present history, oldest first. Raises Unreadable."""
-    return [
-        decode_stored(f"record {NAMESPACE} {key!r}", record.value, Fork, "delete it")
-        for key, record in records.items(NAMESPACE)
-    ]
 
 
 def fork_of(known: Iterable[Fork], seq: int) -> Fork | None:

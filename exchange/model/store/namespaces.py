@@ -148,6 +148,7 @@ LISTEN_KEYS = _add("web.listen_key", "web", SKIPPED, FULL_DELETE)
 ORDER_LISTS = _add("web.order_list", "web", SKIPPED)
 
 SETTINGS = _add("venue.settings", "exctl", REFUSED)
+"""If `binance_strict` is unreadable, the Binance dialect refuses every spot call."""
 LISTINGS = _add("venue.listing", "exctl", REFUSED)
 FUNDING = _add("venue.funding", "exctl", REFUSED)
 """Opening balances under `MEMBER/ACCOUNT/deposits/ASSET` or `MEMBER/ACCOUNT/positions/SYMBOL`: the

@@ -30,13 +30,17 @@ def check_format(what: str, found: object, newest: int = 1) -> None:
 
 
 def decode_stored(
-    what: str, data: bytes | str, kind: type[T], fix: str = "restore it from a backup"
+    what: str,
+    data: bytes | str,
+    kind: type[T],
+    fix: str = "restore it from a backup",
+    newest: int = 1,
 ) -> T:
     """Decode stored JSON. An object may state its version in `format`. Raises Unreadable."""
     raw = data.encode() if isinstance(data, str) else data
     try:
         if b'"format"' in raw and raw.lstrip().startswith(b"{"):
-            check_format(what, msgspec.json.decode(raw, type=_Marked).format)
+            check_format(what, msgspec.json.decode(raw, type=_Marked).format, newest)
         return msgspec.json.decode(raw, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise Unreadable(f"{what} is damaged ({error!s:.200}); {fix}") from error

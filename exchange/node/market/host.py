@@ -401,6 +401,8 @@ class MarketHost:
                 self._check_clock()
                 self._check_edition()
                 self.alarms.set("risk", self.core.feeds.risk_notices.alarm(time.time_ns()))
+                unreadable = self.core.directory.records.unreadable.values()
+                self.alarms.set("unreadable", next(iter(unreadable), ""))
                 self.alarms.set("shards", self.core.directory.shards.alarm())
                 if self._server is not None:
                     self._server.look_at_files(self.alarms.set)

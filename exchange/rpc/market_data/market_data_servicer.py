@@ -111,6 +111,8 @@ class MarketDataServicer(TradingStatusQueries):
         size = page_size(request.page_size)
         before = decode_page_token(request.page_token, request.symbol) or TRADE_ID_MAX
         found = await self._core.feeds.trades.newest(instrument.instrument_id, size + 1, before)
+        if found:
+            self._core.directory.require_terms(instrument.instrument_id, found[:size][-1].seq)
         token = ""
         if len(found) > size:
             token = encode_page_token(found[size - 1].trade.trade_id, request.symbol)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from exchange.feeds.refdata.records import decode_record
 from exchange.model.store.namespaces import PARENTS
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.desk import Ticket
@@ -20,10 +19,7 @@ async def set_lost_documents_aside(ctx: Context[Any], archive: Archive) -> None:
             if await archive.get("forks", name, int):
                 continue
             tickets = await archive.between("parents", Ticket)
-            tickets += (
-                decode_record(PARENTS, key, row.value, Ticket)
-                for key, row in ctx.records.items(PARENTS)
-            )
+            tickets += ctx.records.values(PARENTS, Ticket)
             elsewhere = {
                 ticket.parent.id
                 for ticket in tickets

@@ -18,7 +18,7 @@ from exchange.client import SeqNotAvailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
 from exchange.model.batches.batch import EventBatch
-from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
 from exchange.services.clearing.books import engine_balances
@@ -52,6 +52,8 @@ class Bookkeeper:
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
         self._booked_before = dict(books.booked_before)
+        ctx.records.watch(CLEARING_REQUESTS, decode=requests.decode_request)
+        ctx.records.watch(CLEARING_RULES, int)
 
     @classmethod
     async def start(

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from exchange.client.away_fill import AwayFill, Booking, booking
 from exchange.client.lot_basis import LotBasis
+from exchange.feeds.refdata.records import read_record
 from exchange.model import event as ev
 from exchange.model.batches.batch import EventBatch, kinds_in
 from exchange.model.batches.event_columns import columns, rows
@@ -195,8 +196,9 @@ class _Command:
             case RulesActivated():
                 _activate(books, self._shard, event.version)
             case RecordChanged(deleted=0, record=record) if record.namespace == RULES_NAMESPACE:
-                if record.key.isdecimal() and record.value.isdigit():
-                    _activate(books, int(record.key), int(record.value[:9]))
+                version = read_record(RULES_NAMESPACE, record.key, record.value, int)
+                if record.key.isdecimal() and version is not None:
+                    _activate(books, int(record.key), max(0, min(version, 999_999_999)))
             case risk.CashAdjusted() if event.operator == SHARD_OPERATOR:
                 books.in_transit.add((event.account_id, event.currency), -event.amount)
             case risk.PositionAdjusted() if event.operator == SHARD_OPERATOR:

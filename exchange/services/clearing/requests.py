@@ -6,15 +6,17 @@ The record's key is the message name. A handler checks without changing anything
 from __future__ import annotations
 
 import hashlib
-import logging
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import AssetClass
+from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.services.clearing import fields, timetable
 from exchange.services.clearing.accounts import currencies
 from exchange.services.clearing.assets import (
@@ -44,14 +46,22 @@ def check(books: Books, request: Any) -> Plan:
     return _HANDLERS[request.DESCRIPTOR.name](books, request)
 
 
+def decode_request(name: str, value: bytes) -> Any:
+    """The request in a record. Raises UnreadableRecord."""
+    with suppress(DecodeError):
+        if name in _HANDLERS:
+            return getattr(pb, name).FromString(value)
+    raise UnreadableRecord(
+        f"record {CLEARING_REQUESTS} {name!r} is damaged or from a newer release, and was not "
+        "applied; send the request again, or remove it with `exctl record delete`"
+    )
+
+
 def apply(books: Books, name: str, value: bytes) -> None:
     """Apply a logged request once, and store its outcome."""
     try:
-        if name not in _HANDLERS:
-            raise DecodeError("unknown request")
-        request = getattr(pb, name).FromString(value)
-    except DecodeError as error:
-        logging.getLogger("lockstep.clearing").warning("ignoring record %r: %s", name, error)
+        request = decode_request(name, value)
+    except UnreadableRecord:  # the bookkeeper watches the namespace
         return
     if request.request_id in books.exercises or books.history.request(request.request_id):
         return

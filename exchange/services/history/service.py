@@ -12,7 +12,9 @@ import msgspec
 
 from exchange.api.v1 import history_service_pb2 as pb
 from exchange.errors import ClientFault
+from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.public_market import MarketImage
+from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.rpc.call import Call
 from exchange.services.runtime import Context, Permission, Position, Service, require
 from exchange.services.runtime.folding.starting import is_pruned
@@ -67,6 +69,7 @@ class History:
     async def run(self) -> None:
         """Serve the files and write new ones, until cancelled."""
         ctx = self._ctx
+        watch_adjustments(ctx.records)
         await ctx.serve_grpc(pb.DESCRIPTOR.services_by_name["HistoryService"], self)
         await self._rewind()
         writer = await self._persist(_open_writer, self._store)
@@ -141,6 +144,8 @@ class History:
     ) -> pb.ListHistoryFilesResponse:
         """A page of file names."""
         _authorize(request.table, call)
+        if request.table == "adjustments":
+            self._ctx.records.require(ADJUSTMENTS)
         await self._until_checked()
         if not request.after and self._ctx.connected:
             await self._freshen()

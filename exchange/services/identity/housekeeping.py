@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
@@ -59,15 +59,8 @@ async def keep_house(ctx: Context[Config], store: Store) -> None:
 
 
 async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
-    """One pass. Nothing is deleted on the strength of a record that cannot be read."""
-    identities, problems = Identities(ctx.records), []
-
-    @contextmanager
-    def unless_unreadable() -> Iterator[None]:
-        try:
-            yield
-        except UnreadableRecord as error:
-            problems.append(error.message)
+    """One pass. An unreadable record raises an alarm, and nothing is deleted because of it."""
+    identities = Identities(ctx.records)
 
     def is_orphan(name: str, uid: str) -> bool:
         user = identities.user(name)
@@ -78,33 +71,34 @@ async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
         # An unreadable status suspends its account. An unreadable policy must not disable them all.
         status = SUSPENDED if ctx.records.version(GATES, str(account.account_id)) else ""
         request = SetKycStatusRequest(account=account.name, status=status)
-        with unless_unreadable():
+        with suppress(UnreadableRecord):
             status, request.status = kyc_status(ctx.records, account.account_id), ""
         if member and status in BLOCKING and account.standing == Standing.ACTIVE:
             request.member = member.name
+            if why := ctx.records.unreadable.get((GATES, str(account.account_id))):
+                await ctx.notice(f"{member.name}/{account.name} is suspended: {why}")
             await ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
     kept = {SESSIONS: ctx.config.session_s, INVITATIONS: 0, KEYS: KEPT_S, APPROVALS: KEPT_S}
     for namespace, kept_s in kept.items():
         async for key, record in _slowly(ctx.records.items(namespace)):
-            with unless_unreadable():
+            with suppress(UnreadableRecord):
                 found = ctx.records.decoded(namespace, key, _Expiring)
                 if found and (0 < found.expires < now - kept_s or is_orphan(found.user, found.uid)):
                     await ctx.client.delete_record(namespace, key, expected_version=record.version)
     logins = await store.read(lambda db: db.execute(sa.select(LOGINS.c.user, LOGINS.c.uid)).all())
     async for name, uid in _slowly(logins):
-        with unless_unreadable():
+        with suppress(UnreadableRecord):
             if is_orphan(name, uid):
                 await store.execute(LOGINS.delete().filter_by(user=name, uid=uid))
                 await store.execute(RECOVERY_CODES.delete().filter_by(uid=uid))
     contacts = sa.select(*CONTACTS.c["user", "uid", "member", "account"])
     async for row in _slowly(await store.rows(contacts)):
-        with unless_unreadable():
+        with suppress(UnreadableRecord):
             name, uid, place = row.user, row.uid, [row.member, row.account]
             if is_orphan(name, uid):
                 await store.write(partial(erase_contact, uid=uid))
             elif (user := identities.user(name)) and place != [user.member, user.account]:
                 await store.write(partial(save_contact, name=name, user=user))
-    ctx.alarm("records", problems[0] if problems else "")
     await store.execute(REFRESH_TOKENS.delete().where(REFRESH_TOKENS.c.ends < now))
     await store.execute(LINKS.delete().where(LINKS.c.expires < now))
     await store.execute(DELIVERIES.delete().where(DELIVERIES.c.created < now - NOTICES_KEPT_S))

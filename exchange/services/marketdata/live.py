@@ -13,11 +13,12 @@ import msgspec
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
+from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.indices import Index
-from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import BreakerScope
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.model.store.namespaces import INDICES as NAMESPACE
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_instrument
@@ -39,6 +40,8 @@ class LiveServicer(ProductServicer):
     def __init__(self, ctx: Context[Any], market: Products, quality: QualityConfig) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))
         self._ctx = ctx
+        ctx.records.watch(NAMESPACE, Index)
+        watch_adjustments(ctx.records)
         self._moved = asyncio.Event()
         self._heard_ns = time.monotonic_ns()
 
@@ -57,6 +60,12 @@ class LiveServicer(ProductServicer):
         seq = (await self._ctx.client.status()).last_seq
         while self._market.seq < seq:
             await self._moved.wait()
+
+    async def GetCandles(self, request: pb.GetCandlesRequest, call: Call) -> pb.GetCandlesResponse:
+        """Adjusted candles need every adjustment."""
+        if request.adjusted:
+            self._ctx.records.require(ADJUSTMENTS)
+        return await super().GetCandles(request, call)
 
     async def DefineIndex(
         self, request: pb.DefineIndexRequest, call: Call
@@ -154,13 +163,8 @@ class LiveServicer(ProductServicer):
     async def _publish(self, name: str) -> None:
         ctx, market = self._ctx, self._market
         index = market.state.indices.get(name)
-        try:
-            stored = ctx.records.decoded(NAMESPACE, name, Index)
-        except UnreadableRecord as error:  # the last readable definition still drives its breaker
-            ctx.alarm(f"record {name}", error.message)
-            stored = index
-        else:
-            ctx.alarm(f"record {name}", "")
+        # The last readable definition still drives its breaker.
+        stored = ctx.records.decoded_or(NAMESPACE, name, Index, index)
         if index is None or stored is None:
             return
         if index.seq > stored.seq:

@@ -107,6 +107,7 @@ class _TapeServicer(MarketDataServicer):
             exec_type=api_enum(one.exec_type),
         )
         trade.transact_time.FromNanoseconds(one.ts_ns)
+        self._past.require_terms(one.instrument_id, one.seq)
         return with_former_terms(trade, self._past, one.seq)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import defaultdict, deque
 from collections.abc import Sequence
 from decimal import Decimal
@@ -19,7 +18,7 @@ from exchange.feeds.market.order_queues import BookChange, unpack_changes
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
 from exchange.feeds.readers.cadence import Cadence
 from exchange.feeds.readers.read_scheduler import Turns
-from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.records import read_record
 from exchange.model.batches.batch import EventBatch, having, raws_of, runs_of
 from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
@@ -37,8 +36,6 @@ from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.native.topics import FOLD
 from exchange.services.marketdata.broadcast import Broadcast
 from exchange.services.marketdata.tape import Print, Tape
-
-log = logging.getLogger("lockstep.marketdata")
 
 SHARE = 0.25
 """Of the process's time, for book streams and again for all other streams."""
@@ -117,10 +114,7 @@ class ProductState(msgspec.Struct):
 
     def define(self, record: StoredRecord) -> list[int]:
         """Take an index definition unless it is outdated; returns its constituents."""
-        try:
-            index = decode_record(record.namespace, record.key, record.value, Index)
-        except UnreadableRecord as error:
-            log.warning("an index is not defined: %s", error)
+        if not (index := read_record(INDICES, record.key, record.value, Index)):
             return []
         if index.seq >= self.indices.get(record.key, index).seq:
             self.indices[record.key] = index

@@ -117,7 +117,7 @@ class Copier:
         while True:
             try:
                 await self._follow(await self._copy_all())
-            except ClientError as error:
+            except (ClientError, UnreadableRecord) as error:
                 self._lacks_space = error.reason == DISK_NEARLY_FULL
                 self._alarm(self._name, f"shard {self._name} is not updated: {error.message}")
                 with suppress(ClientError):  # the home shard is down, and the alarm says so
@@ -186,10 +186,10 @@ class Copier:
     async def _take_back_accounts(self) -> None:
         """Give home the members and accounts that it lost, with their ids and limits."""
         home, shard = self._home, self._shard
-        forks = await home.list_records(HISTORIES)
+        forks = [int(x.key) for x in await home.list_records(HISTORIES) if x.key.isdecimal()]
         there, here = await shard.list_accounts(), await home.list_accounts()
         note = await home.get_record(TAKING_BACK, self._name)  # outlasts an interruption
-        kept = int(note.value) if note else len(here)
+        kept = decode_record(TAKING_BACK, self._name, note.value, int) if note else len(here)
         if lost := there[kept:]:
             await home.put_record(TAKING_BACK, self._name, b"%d" % kept)
             members = {row.member for row in here[:kept]}
@@ -198,8 +198,8 @@ class Copier:
         if lost or note:
             await home.delete_record(TAKING_BACK, self._name)
         compared = await home.get_record(COMPARED, self._name)
-        if forks and (compared is None or int(compared.value) != int(forks[-1].key)):
-            await home.put_record(COMPARED, self._name, b"%d" % int(forks[-1].key))
+        if forks and (compared is None or compared.value != b"%d" % forks[-1]):
+            await home.put_record(COMPARED, self._name, b"%d" % forks[-1])
 
     async def _send(self, **rows: Any) -> int:
         """Returns the shard's epoch."""

@@ -12,12 +12,11 @@ import msgspec
 
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.directory import Directory
-from exchange.feeds.refdata.records import UnreadableRecord, decode_record
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
 from exchange.model.enums import Side
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import INSIDERS, ISSUER_NEWS, OWNERS, SUB_ACCOUNTS
 from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
-from exchange.model.versions.stored_format import Unreadable, decode_stored
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_bound, parse_moment, show_moment
 from exchange.services.runtime import lookups
@@ -104,35 +103,16 @@ def _moment(column: str, text: str, order: str) -> int:
         raise invalid(column, str(fault)) from fault
 
 
-def _decoded(values: Iterable[bytes]) -> Iterator[Entry]:
-    for value in values:
-        with suppress(Unreadable):  # `unreadable_row` reports it, and the other rows still count
-            yield decode_stored("a row", value, Entry)
-
-
-def unreadable_row(directory: Directory) -> str:
-    """What is wrong with the first row of any list that cannot be read; "" if all can."""
-    try:
-        for namespace in NAMESPACES.values():
-            for key, record in directory.records.items(namespace):
-                decode_record(namespace, key, record.value, Entry)
-        for key, record in directory.records.items(SUB_ACCOUNTS):
-            decode_record(SUB_ACCOUNTS, key, record.value, list[str])
-    except UnreadableRecord as error:
-        return error.message
-    return ""
-
-
 def entries(directory: Directory, name: str) -> list[Entry]:
     """The rows of a list."""
-    return list(_decoded(one.value for _, one in directory.records.items(NAMESPACES[name])))
+    return directory.records.values(NAMESPACES[name], Entry)
 
 
 def family(key: str, value: bytes) -> list[str]:
     """The account names in a record of sub-accounts, the main one first."""
     names = [key.partition("/")[2]]
-    with suppress(Unreadable):  # `unreadable_row` reports it
-        names += decode_stored("a list of sub-accounts", value, list[str])
+    with suppress(UnreadableRecord):  # the namespace is watched, and other families still count
+        names += decode_record(SUB_ACCOUNTS, key, value, list[str])
     return names
 
 
@@ -150,7 +130,7 @@ def owner_groups(values: Iterable[bytes], families: Iterable[list[int]] = ()) ->
     A family is a main account with its sub-accounts. Groups that share an account are joined.
     """
     listed = defaultdict(list)
-    for one in _decoded(values):
+    for one in filter(None, (read_record(OWNERS, "", value, Entry) for value in values)):
         listed[one.text.casefold()].append(one.account_id)
     lower: dict[int, int] = {}
 

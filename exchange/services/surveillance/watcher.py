@@ -24,6 +24,7 @@ from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import InstrumentChanged, PhaseChanged
 from exchange.model.money.risk_event import EmergencyClosed
+from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Position, Shard
@@ -54,6 +55,9 @@ class Watcher:
     ) -> None:
         self._ctx, self.store, self.monitors, self._notifier = ctx, store, monitors, notifier
         self.busy, self._lists_changed = asyncio.Lock(), asyncio.Event()
+        ctx.records.watch(SUB_ACCOUNTS, list[str])
+        for namespace in _LISTS:
+            ctx.records.watch(namespace, watch_lists.Entry)
 
     async def run(self) -> None:
         """Watch until cancelled."""
@@ -134,7 +138,6 @@ class Watcher:
     async def _keep_investigating(self) -> None:
         while True:
             self._lists_changed.clear()
-            self._ctx.alarm("lists", watch_lists.unreadable_row(self._ctx.directory))
             now_ns = time.time_ns()
             news = watch_lists.entries(self._ctx.directory, "announcements")
             waits = [(one.start_ns - now_ns) / NS_PER_S for one in news if one.start_ns >= now_ns]

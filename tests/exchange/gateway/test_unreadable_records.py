@@ -39,11 +39,16 @@ async def is_rejected(v, symbol="ABC"):
     return (await v.client("alice").submit_order(symbol, "buy", 1, "25")).is_rejected
 
 
+def alarm_of(v, service):
+    v.host.runners[service].status()
+    return v.context(service).alarms.get("unreadable", "")
+
+
 async def swept(v):
     await v.caught_up()
     ctx = v.context("identity")
     await sweep(ctx, *ctx.stores, time.time())
-    return ctx.alarms.get("records", "")
+    return alarm_of(v, "identity")
 
 
 @pytest.mark.parametrize(
@@ -104,7 +109,8 @@ async def test_unreadable_kyc_records_block_withdrawals(tmp_path):
             await v.admin.put_record("kyc.status", "1", value)
             assert await refusal(cash(v.admin, "-1")) == UNREADABLE
             await cash(v.admin, "1")
-            assert "kyc.status '1'" in await swept(v)
+            await swept(v)
+            assert "kyc.status '1'" in " ".join(v.context("identity").notices.current())
             assert await is_rejected(v)
             await decide(v, "approved")
             await cash(v.admin, "-1")

@@ -89,6 +89,7 @@ class LedgerServicer:
         """An event as an entry; only the side of one member where that is not 0."""
 
         def terms(instrument_id: int) -> Terms:
+            self._core.directory.require_terms(instrument_id, moved.seq)
             former = self._core.directory.versions.at(instrument_id, moved.seq)
             return terms_of(former) if former else self._core.ledger.terms(instrument_id)
 

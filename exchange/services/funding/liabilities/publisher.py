@@ -116,8 +116,8 @@ class Publisher:
         """A value that changes when anything moves between shards; None while something does."""
         await self._ctx.sync()
         every = [shard.directory.records for shard in self._ctx.shards]
-        moves = [every[0].decoded(MOVES, key, Move) for key, _ in every[0].items(MOVES)]
-        if any(x.count(OUTBOX) for x in every) or any(x and x.state == RUNNING for x in moves):
+        moves = every[0].values(MOVES, Move)
+        if any(x.count(OUTBOX) for x in every) or any(x.state == RUNNING for x in moves):
             return None
         return [list(x.items(space)) for x in every for space in (RECEIVED, INBOX, MOVES)]
 

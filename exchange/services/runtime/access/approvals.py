@@ -11,7 +11,6 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from exchange.client import ClientError
 from exchange.errors import NotServing, OutcomeUnknown, Overloaded
-from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import APPROVALS
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
@@ -75,11 +74,7 @@ class ServiceApprovals:
                 changes = -1
 
     async def _carry_out(self, key: str, call: Call) -> None:
-        try:
-            held = self._records.decoded(APPROVALS, key, Held)
-        except UnreadableRecord as error:
-            log.warning("%s", error.message)
-            return
+        held = self._records.decoded_or(APPROVALS, key, Held, None)
         if held and held.state == "approved" and (handler := self._actions.get(held.action)):
             await self._write(key, await carry_out(self._records, held, handler, call))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -14,7 +15,7 @@ from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.model.store.namespaces import REBUILDS
+from exchange.model.store.namespaces import REBUILDS, declared
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
 from exchange.services.runtime.context import Context, Shared
@@ -81,6 +82,7 @@ class Runner:
         ctx.alarm("revocations", self._shared.verifier.crl_alarm)
         for shard in ctx.shards:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
+        ctx.alarm("unreadable", next(self._unreadable_records(), ""))
         findings = self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,
@@ -149,6 +151,15 @@ class Runner:
             ctx.reconfigured.set()
         else:
             self.restart()
+
+    def _unreadable_records(self) -> Iterator[str]:
+        """The first service of a process also reports those whose owner is not in it."""
+        services = self._shared.plan.services
+        for shard in self.context.shards:
+            for (namespace, _), why in shard.directory.records.unreadable.items():
+                owner = declared(namespace).owner
+                if self.name == (owner if owner in services else next(iter(services))):
+                    yield f"shard {shard.name}: {why}" if self.context.is_sharded else why
 
     async def _stop_for_fork(self) -> None:
         self.restart()

@@ -10,7 +10,9 @@ from exchange.client import SeqNotAvailableError, UnavailableError
 from exchange.client.feeds.events import EventCursor, Position
 from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
+from exchange.errors import OperatorFault
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
+from exchange.feeds.refdata.records import UnreadableRecord, forks, require_forks
 from exchange.model.store import histories
 from exchange.model.store.namespaces import HISTORIES
 from exchange.services.runtime.link.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink, log
@@ -99,7 +101,11 @@ class ReferenceData:
     async def _publish(self) -> None:
         records = self.directory.records
         if self._is_forking or records.count(HISTORIES) != len(self.forks):
-            self.forks = histories.forks(records)
+            try:
+                require_forks(records)
+            except UnreadableRecord as error:  # no store can be compared with the log
+                raise OperatorFault(error.message) from error
+            self.forks = forks(records)
         self._is_forking = False
         if self._edition != (edition := self.directory.edition):
             self._edition = edition

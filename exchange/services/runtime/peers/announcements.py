@@ -9,7 +9,6 @@ from typing import Annotated, Any
 
 import msgspec
 
-from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.store.namespaces import ANNOUNCEMENTS as NAMESPACE
 from exchange.services.runtime.context import Context
 
@@ -29,14 +28,8 @@ class Announcement(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def current_announcements(ctx: Context[Any]) -> list[Announcement]:
-    """Those in force, oldest first. One that cannot be read raises an alarm."""
-    found, problem, now = [], "", datetime.now(UTC)
-    for key, record in ctx.records.items(NAMESPACE):
-        try:
-            found.append(decode_record(NAMESPACE, key, record.value, Announcement))
-        except UnreadableRecord as error:
-            problem = error.message
-    ctx.alarm(NAMESPACE, problem)
+    """Those in force, oldest first."""
+    found, now = ctx.records.values(NAMESPACE, Announcement), datetime.now(UTC)
     return sorted((one for one in found if now < one.expires_at), key=lambda one: one.published_at)
 
 

@@ -6,11 +6,10 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
-import msgspec
-
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import AsyncClient, NotFoundError
 from exchange.errors import OperatorFault
+from exchange.feeds.refdata.records import read_record
 from exchange.model.store import histories
 from exchange.model.store.namespaces import HISTORIES, REBUILDS
 from exchange.services.runtime.definition import load_service, service_names
@@ -95,4 +94,4 @@ async def _withdraw(client: AsyncClient, keys: set[str]) -> None:
 
 async def _forks(client: AsyncClient) -> list[histories.Fork]:
     records = await client.list_records(HISTORIES)
-    return [msgspec.json.decode(one.value, type=histories.Fork) for one in records]
+    return [x for r in records if (x := read_record(HISTORIES, r.key, r.value, histories.Fork))]

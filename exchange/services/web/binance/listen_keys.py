@@ -115,11 +115,8 @@ class ListenKeys:
         return grant if grant and hmac.compare_digest(self._key(grant), key) else None
 
     def _grant(self, name: str) -> Grant | None:
-        with suppress(UnreadableRecord):  # denies the key; the next one replaces the record
-            grant = self._ctx.records.decoded(NAMESPACE, name, Grant)
-            if grant and grant.expires > time.time():
-                return grant
-        return None
+        grant = self._ctx.records.decoded(NAMESPACE, name, Grant)
+        return grant if grant and grant.expires > time.time() else None
 
     def _key(self, grant: Grant) -> str:
         found = None

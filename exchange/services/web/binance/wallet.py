@@ -83,10 +83,7 @@ class History(Params, frozen=True, forbid_unknown_fields=False):
 @endpoint("GET /sapi/v1/capital/config/getall", may_sign=True)
 async def coins(call: Caller) -> list[Json]:
     """Clients ask for this while loading markets, so it does not depend on the funding service."""
-    records = call.ctx.records
-    listed = [
-        x for key, _ in records.items(ASSETS) if (x := records.decoded(ASSETS, key, AssetTerms))
-    ]
+    listed = call.ctx.records.values(ASSETS, AssetTerms)
     if not (listed and call.principal.member):
         return []
     (portfolio,) = await call.client.portfolios(account=account_of(call))

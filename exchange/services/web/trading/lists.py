@@ -21,7 +21,7 @@ from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import ClientError, new_id
 from exchange.client.messages import ExecutionReport
 from exchange.errors import ClientFault
-from exchange.feeds.refdata.records import Record, decode_record
+from exchange.feeds.refdata.records import Record
 from exchange.model.store.namespaces import ORDER_LISTS as NAMESPACE
 from exchange.services.runtime import Principal, Shard
 from exchange.services.web.gateway import Call, Gateway
@@ -317,7 +317,8 @@ async def finish_abandoned(gateway: Gateway) -> None:
 
 async def _take_over(gateway: Gateway, shard: Shard, key: str, record: Record) -> None:
     """The request was authenticated when it came, so its key is not needed again."""
-    plan = decode_record(NAMESPACE, key, record.value, Plan)
+    if not (plan := shard.directory.records.decoded(NAMESPACE, key, Plan)):
+        return
     try:
         version = await shard.client.put_record(
             NAMESPACE, key, record.value, expected_version=record.version

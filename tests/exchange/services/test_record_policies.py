@@ -1,0 +1,253 @@
+"""Each outcome that the registry gives an unreadable record, on a running venue."""
+
+from __future__ import annotations
+
+import ast
+from fractions import Fraction
+
+import pytest
+
+from cli.framework.exit_codes import UNHEALTHY
+from exchange.client import ClientError, kill_target
+from exchange.errors import OperatorFault
+from exchange.feeds.market.adjustments import adjustment_record
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
+from exchange.model.store import namespaces
+from exchange.model.store.shards import Progress
+from exchange.node.market import host
+from tests.exchange.gateway.test_unreadable_records import alarm_of, is_rejected
+from tests.exchange.node.market.test_risk_reducing import is_killed
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.test_former_terms import before_and_after, trade
+from tests.service_rig import refusal, venue
+from tests.shard_rig import sharded
+from tests.tidy_source import PACKAGES, sources
+from tests.waiting import eventually
+from tests.web_rig import web_venue
+
+UNREADABLE = "UNREADABLE_RECORD"
+BAD = {"is damaged": b'{"a": \xff', "has format version 2": b'{"format": 2}'}
+bad_values = pytest.mark.parametrize(("problem", "value"), BAD.items(), ids=["damaged", "newer"])
+
+
+@pytest.fixture(autouse=True)
+def quick_alarms(monkeypatch):
+    monkeypatch.setattr(host, "DISK_CHECK_PERIOD_S", 0.01)
+
+
+def node_alarm(v):
+    return v.node.core.alarms.text_of("unreadable")
+
+
+async def delete(v, namespace, key):
+    await exctl(v, "record", "delete", namespace, key, "--yes")
+    await v.caught_up()
+
+
+async def first_page(v, after_seq):
+    async with v.admin.events(after_seq) as pages:
+        return await anext(pages)
+
+
+def test_the_registry_decides_the_outcome_and_the_known_versions(monkeypatch):
+    newer = BAD["has format version 2"]
+    assert read_record(namespaces.INDICES, "a", newer, dict) is None
+    for name in (namespaces.USERS, "desk"):
+        with pytest.raises(UnreadableRecord, match=f"{name} 'a'.*exctl record delete"):
+            read_record(name, "a", newer, dict)
+
+    row = namespaces.REGISTRY[namespaces.USERS]._replace(version=2)
+    monkeypatch.setitem(namespaces.REGISTRY, namespaces.USERS, row)
+    assert decode_record(namespaces.USERS, "a", newer, dict) == {"format": 2}
+
+
+def test_no_handler_of_an_unreadable_record_logs_it():
+    logging = [
+        f"{source.path}:{node.lineno}"
+        for source in sources(*PACKAGES)
+        if "UnreadableRecord" in source.text
+        for node in source.statements
+        if isinstance(node, ast.ExceptHandler)
+        and "UnreadableRecord" in ast.unparse(node.type)
+        and ".warning(" in ast.unparse(node)
+    ]
+    assert logging == []
+
+
+@bad_values
+async def test_a_refused_call_names_the_record_and_the_doctor_shows_it(tmp_path, problem, value):
+    async with venue(tmp_path) as v:
+        await v.admin.put_record("desk", "note", value)
+        await v.admin.put_record("auth.user", "rita", value)
+        with pytest.raises(ClientError, match=f"auth.user 'rita' {problem}.*exctl record put"):
+            await v.admin.list_users()
+        await eventually(lambda: node_alarm(v))
+        assert f"auth.user 'rita' {problem}" in " ".join(
+            (await exctl(v, "doctor", code=UNHEALTHY)).split()
+        )
+        assert not await is_rejected(v)
+
+        await delete(v, "auth.user", "rita")
+        assert await v.admin.list_users() == []
+        await eventually(lambda: not node_alarm(v))
+        assert (await v.admin.get_record("desk", "note")).value == value
+
+
+@bad_values
+async def test_a_guard_fails_closed_with_an_alarm(tmp_path, problem, value):
+    async with venue(tmp_path) as v:
+        await v.admin.put_record("auth.policy", "approvals", value)
+        assert "cash" in (await v.admin.list_approvals()).kinds
+        assert f"auth.policy 'approvals' {problem}" in await eventually(lambda: node_alarm(v))
+        assert not await is_rejected(v)
+
+        await exctl(v, "record", "put", "auth.policy", "approvals", "[]")
+        assert not (await v.admin.list_approvals()).kinds
+        await eventually(lambda: not node_alarm(v))
+
+
+@bad_values
+async def test_a_service_stops_until_the_repair(tmp_path, problem, value):
+    async with venue(tmp_path, "algos") as v:
+        await v.admin.put_record("algos.parents", "p", value)
+        await v.caught_up()
+        await v.restart("algos")
+        runner = v.host.runners["algos"]
+        assert f"algos.parents 'p' {problem}" in str(runner.error)
+        assert not runner.status().healthy
+        assert not await is_rejected(v)
+
+        await exctl(v, "record", "delete", "algos.parents", "p", "--yes")
+        await eventually(lambda: runner.status().healthy)
+        runner.error = None
+
+
+@bad_values
+@pytest.mark.parametrize(
+    ("service", "names"),
+    [
+        ("marketdata", "marketdata.index marketdata.adjustment"),
+        ("clearing", "clearing.request clearing.engine"),
+        ("surveillance", "surveillance.owners surveillance.insiders surveillance.announcements"),
+    ],
+)
+async def test_a_skipped_record_alarms_its_owner_alone(tmp_path, service, names, problem, value):
+    async with venue(tmp_path, "itch", service) as v:
+        for namespace in names.split():
+            await v.admin.put_record(namespace, "7", value)
+            await v.caught_up()
+            alarm = alarm_of(v, service)
+            assert f"{namespace} '7'" in alarm
+            assert problem in alarm or namespace == "clearing.request"  # which is not JSON
+            assert not alarm_of(v, "itch")
+            assert v.context(service).state == "running"
+            await delete(v, namespace, "7")
+            assert not alarm_of(v, service)
+
+
+@bad_values
+async def test_a_skipped_announcement_alarms_the_web_service(tmp_path, problem, value):
+    async with web_venue(tmp_path, orders=False) as v:
+        await v.admin.put_record("announcement", "a", value)
+        await v.caught_up()
+
+        assert await (await v.http()).get("/announcements") == {"announcements": []}
+        assert f"announcement 'a' {problem}" in alarm_of(v, "web")
+
+
+@pytest.mark.slow
+@bad_values
+async def test_adjusted_prices_need_every_adjustment(tmp_path, problem, value):
+    async with venue(tmp_path, "marketdata", "history") as v:
+        await trade(v, "alice", "bob", "ABC", "1")
+        await v.admin.put_record("marketdata.adjustment", "dividend", value)
+        await v.caught_up()
+        query = "-o", "csv", "history", "query", "SELECT price::INT FROM adjusted_trades"
+        with pytest.raises(ClientError, match=f"adjustment 'dividend' {problem}"):
+            await v.admin.candles("ABC", adjusted=True)
+        assert problem in await exctl(v, *query, code=1)
+        (plain,) = await v.admin.candles("ABC")
+
+        await v.admin.put_record(*adjustment_record("dividend", 1, price=Fraction(1, 2)))
+        await v.caught_up()
+        assert (await v.admin.candles("ABC", adjusted=True))[0].close * 2 == plain.close
+        assert (await exctl(v, *query)).splitlines()[1:] == ["50"]
+
+
+@bad_values
+async def test_earlier_trades_need_their_terms(tmp_path, problem, value):
+    async with venue(tmp_path) as v:
+        await before_and_after(v)
+        key = (await v.admin.list_records("instrument.former"))[0].key
+        await v.admin.put_record("instrument.former", key, value)
+        await v.restart_node()
+
+        for command in (("trades", "NEW"), ("ledger", "show", "alice")):
+            assert f"instrument.former '{key}' {problem}" in await exctl(v, *command, code=1)
+        assert problem in await eventually(lambda: node_alarm(v))
+        await trade(v, "alice", "bob", "NEW", "1")
+        await exctl(v, "trades", "ABC")
+
+        await exctl(v, "record", "delete", "instrument.former", key, "--yes")
+        assert len(await v.admin.list_trades("NEW")) == 4
+
+
+@bad_values
+async def test_a_node_starts_and_trades_with_an_unreadable_fork(tmp_path, problem, value):
+    async with venue(tmp_path) as v:
+        point = v.fork_point()
+        await trade(v, "alice", "bob", "ABC", "1")
+        lost = v.node.core.last_seq
+        await v.fork(point)
+        await v.rewound()
+        (good,) = await v.admin.list_records("history")
+        await v.admin.put_record("history", good.key, value)
+        await v.restart_node()
+
+        assert f"history '{good.key}' {problem}" in await eventually(lambda: node_alarm(v))
+        assert not await is_rejected(v)
+        assert await refusal(first_page(v, lost)) == UNREADABLE
+        assert await first_page(v, v.node.core.last_seq - 1)
+        with pytest.raises(OperatorFault, match=problem):
+            await v.start_services("itch", config={"data_dir": "more"})
+
+        await exctl(v, "record", "put", "history", good.key, good.value.decode())
+        assert await refusal(first_page(v, lost)) == "HISTORY_DIVERGED"
+        await eventually(lambda: not node_alarm(v))
+
+
+@pytest.mark.slow
+async def test_the_mirror_outlasts_stray_records(tmp_path):
+    async with sharded(tmp_path) as v:
+        await v.stop_mirror()
+        home = v.shards["s1"].operator(routed=False)
+        for name in (("history", "stray"), ("shard.compared", "s2"), ("shard.taking-back", "s2")):
+            await home.put_record(*name, b"?")
+        v.start_mirror()
+
+        async def problem():
+            return next(x.problem for x in (await home.shard_status()).shards if x.name == "s2")
+
+        assert "shard.taking-back 's2' is damaged" in await eventually(problem)
+        await home.delete_record("shard.taking-back", "s2")
+        records = v.shards["s1"].node.core.directory.records
+        await eventually(lambda: records.decoded("shard.copied", "s2", Progress).seq)
+        await v.admin.create_member("carol")
+        assert "carol" in {
+            x.name for x in await v.shards["s2"].operator(routed=False).list_members()
+        }
+
+
+@bad_values
+async def test_a_kill_switch_reaches_all_sub_accounts(tmp_path, problem, value):
+    async with venue(tmp_path) as v:
+        for name in ("alice.a", "alice.b"):
+            await v.admin.create_account("alice", name)
+        await v.admin.put_record("auth.sub_accounts", "alice/alice", b'["alice.a", "alice.b"]')
+        await v.admin.put_record("auth.inherited_stops", "killed/alice/alice.a", value)
+
+        target = kill_target("account", member="alice", account="alice")
+        await v.admin.engage_kill_switch(target, problem)
+
+        assert is_killed(v, "alice.b")
+        assert {x.value for x in await v.admin.list_records("auth.inherited_stops")} == {b"true"}
