@@ -22,6 +22,8 @@ status for errors that come from the transport.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -231,6 +233,16 @@ _KINDS: dict[str, type[ClientError]] = {
     "DEADLINE_EXCEEDED": UnavailableError,
     "OUT_OF_RANGE": SeqNotAvailableError,
 }
+
+
+@contextmanager
+def ignoring(*reasons: str) -> Iterator[None]:
+    """Suppress a ClientError with one of these reasons, such as NO_CHANGE."""
+    try:
+        yield
+    except ClientError as error:
+        if error.reason not in reasons:
+            raise
 
 
 def error_of(fault: Fault) -> ClientError:

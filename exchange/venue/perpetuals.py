@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-from exchange.client import AsyncClient, RefusedError
+from exchange.client import AsyncClient
 from exchange.client import messages as pb
+from exchange.client.errors import ignoring
 from exchange.errors import ClientFault
 from exchange.model.enums import AssetClass
 from exchange.model.money.perpetual import PerpetualTerms
@@ -59,8 +60,5 @@ def _fund(changes: Changes, terms: pb.PerpetualTerms, listed: pb.Instrument) -> 
 
 
 async def _send(client: AsyncClient, terms: pb.PerpetualTerms) -> None:
-    try:
+    with ignoring("NO_CHANGE"):  # another perpetual's change has moved their common fund
         await client.set_perpetual(terms)
-    except RefusedError as refusal:
-        if refusal.reason != "NO_CHANGE":  # another perpetual's change has moved their common fund
-            raise

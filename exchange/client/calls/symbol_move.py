@@ -28,6 +28,7 @@ from exchange.client.errors import (
     OverloadedError,
     RefusedError,
     UnavailableError,
+    ignoring,
 )
 from exchange.client.orders.commands import new_id
 from exchange.model.store import shard_moves as model
@@ -50,12 +51,9 @@ async def finish_move(client: Client, symbol: str) -> None:
         if move.state != model.RUNNING:
             return
         shards = await client.shard(move.from_shard), await client.shard(move.to_shard)
-        try:
+        with ignoring("VERSION_MISMATCH"):  # else another caller took that step
             if ended := await _Mover(symbol, move, home, *shards).advance():
                 await _put(home, MOVES, symbol, ended, record.version)
-        except RefusedError as error:
-            if error.reason != "VERSION_MISMATCH":  # else another caller took that step
-                raise
 
 
 class _Mover:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1.identity_service_pb2 import Session
 from exchange.client import ClientError
+from exchange.client.errors import ignoring
 from exchange.model.store.namespaces import SESSIONS
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
@@ -103,11 +104,8 @@ class Sessions:
 
     async def end(self, key: str) -> None:
         """End one session everywhere."""
-        try:
+        with ignoring("UNKNOWN_RECORD"):
             await self._ctx.client.delete_record(SESSIONS, key)
-        except ClientError as error:
-            if error.reason != "UNKNOWN_RECORD":
-                raise
         await self._store.execute(TOKENS.delete().filter_by(session=key))
         await self._ctx.sync()
 

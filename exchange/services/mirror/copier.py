@@ -17,6 +17,7 @@ from exchange.api.v1.admin_service_pb2 import Account, Member
 from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.shard_service_pb2_grpc import ShardServiceStub
 from exchange.client import AsyncClient, ClientError
+from exchange.client.errors import ignoring
 from exchange.client.messages import RunawayLimits
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.store.namespaces import (
@@ -257,11 +258,8 @@ async def _if_owner_is_copied(setting: Awaitable[object]) -> None:
 
     The setting is then a later change too, so a later round copies both.
     """
-    try:
+    with ignoring("UNKNOWN_MEMBER", "UNKNOWN_ACCOUNT", "UNKNOWN_TARGET"):
         await setting
-    except ClientError as error:
-        if error.reason not in {"UNKNOWN_MEMBER", "UNKNOWN_ACCOUNT", "UNKNOWN_TARGET"}:
-            raise
 
 
 async def _copy_accounts(
@@ -290,25 +288,19 @@ async def _take_back_limits(
     settings = await shard.risk_settings()
     for row in settings.account_limits:
         if (row.member, row.account) in names:
-            await _unless_set(home.set_account_limits(row.member, row.account, row))
+            with ignoring("NO_CHANGE"):  # set by the edition's default or an earlier attempt
+                await home.set_account_limits(row.member, row.account, row)
     for own in settings.member_limits:
         if own.member not in kept:
-            await _unless_set(home.set_member_limits(own.member, own))
+            with ignoring("NO_CHANGE"):
+                await home.set_member_limits(own.member, own)
     for limits in await _runaway_limits(shard):
         if (limits.member and limits.member not in kept) or (
             limits.member,
             limits.account,
         ) in names:
-            await _unless_set(home.set_runaway_limits(limits))
-
-
-async def _unless_set(setting: Awaitable[object]) -> None:
-    """Ignore NO_CHANGE: the edition's default or an earlier attempt may have set the same value."""
-    try:
-        await setting
-    except ClientError as error:
-        if error.reason != "NO_CHANGE":
-            raise
+            with ignoring("NO_CHANGE"):
+                await home.set_runaway_limits(limits)
 
 
 async def _runaway_limits(shard: AsyncClient) -> list[RunawayLimits]:

@@ -19,7 +19,7 @@ import msgspec
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client.calls.symbol_move import halts_before, update_parcel
-from exchange.client.errors import NotFoundError, RefusedError
+from exchange.client.errors import NotFoundError, RefusedError, ignoring
 from exchange.client.orders.commands import new_id
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store import shard_moves as model
@@ -174,11 +174,8 @@ class _Symbol:
         return self._finding((stale, newest), text, partial(self._halt, stale), remove)
 
     async def _halt(self, name: str) -> None:
-        try:
+        with ignoring(*ALREADY_SO, WRONG_SHARD):
             await self._shards[name].halt("it is on two shards", symbol=self._name)
-        except RefusedError as error:
-            if error.reason not in {*ALREADY_SO, WRONG_SHARD}:
-                raise
 
     async def _remove(self, name: str, number: int) -> None:
         await self._discard(name, number)

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits, GetRiskSettingsRequest
-from exchange.client import ClientError
+from exchange.client.errors import ignoring
 from exchange.errors import invalid
 from exchange.model.store.namespaces import BROKER_LIMITS as NAMESPACE
 from exchange.rpc.access.kyc_status import find_account
@@ -91,11 +91,8 @@ async def inherit_controls(ctx: Context[Any], member: str, main: str, account: s
         if (row.member, row.account) != (member, main):
             continue  # from a node of an earlier release, which ignores the filter
         row.account = account
-        try:
+        with ignoring("ALREADY_RESTRICTED"):
             await ctx.client.add_restriction(row, f"inherited from {main}")
-        except ClientError as error:
-            if error.reason != "ALREADY_RESTRICTED":
-                raise
     read = ctx.home.client.runaway_limits
     own = {x.limits.currency for x in await read(member, account) if x.limits.account}
     for limits in (status.limits for status in await read(member, main)):

@@ -17,6 +17,7 @@ from typing import Any
 import msgspec
 
 from exchange.client import ClientError
+from exchange.client.errors import ignoring
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import LISTEN_KEYS as NAMESPACE
 from exchange.rpc.access.identities import Identities, hash_secret
@@ -61,13 +62,10 @@ class ListenKeys:
             if grant.expires > expires - SLACK_S:
                 return self._key(grant)
             value = msgspec.json.encode(msgspec.structs.replace(grant, expires=expires))
-            try:
+            with ignoring("VERSION_MISMATCH"):  # else another copy came first
                 await ctx.client.put_record(
                     NAMESPACE, name, value, expected_version=ctx.records.version(NAMESPACE, name)
                 )
-            except ClientError as error:
-                if error.reason != "VERSION_MISMATCH":  # else another copy came first
-                    raise
             await ctx.home.sync()
 
     async def of_futures(self, owner: Principal) -> str:
