@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 ROOT = Path(__file__).resolve().parent.parent
 PACKAGES = ("exchange", "storage", "replication", "cli", "chaos")
 GENERATED = re.compile(
-    r"^exchange/(api/.*_pb2(_grpc)?\.pyi?|api/\w+/index\.py|client/.*generated\.py)$"
+    r"^exchange/(api/.*_pb2(_grpc)?\.pyi?|api/\w+/index\.py|.*generated\.py|model/orders/terms\.py)$"
 )
 
 

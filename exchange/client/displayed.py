@@ -12,16 +12,20 @@ from google.protobuf.descriptor import FieldDescriptor
 from exchange.client.decimals import Number, decimal_of, price_units, quantity_units, scaled
 from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.orders.term_table import ALL_TERMS, Unit
 from exchange.model.units import NOTIONAL_MAX
 
 QUANTITY, PRICE, STEP, NOTIONAL = "quantity", "price", "step", "notional"
 
 _INTEGERS = {
     QUANTITY: ("qty", "qty_ahead", "lot_size", "bid_size", "offer_size", "max_position"),
-    PRICE: ("price", "px", "open", "high", "low", "close", "vwap", "peg_limit"),
-    STEP: ("tick_size", "trail", "peg_offset", "dividend"),
+    PRICE: ("price", "px", "open", "high", "low", "close", "vwap"),
+    STEP: ("tick_size", "dividend"),
 }
 """The unit of an int64 field, by the end of its name."""
+
+_UNITS = {Unit.QUANTITY: QUANTITY, Unit.PRICE: PRICE, Unit.TRAIL: STEP, Unit.OFFSET: STEP}
+_TERMS = {term.name: _UNITS.get(term.unit, "") for term in ALL_TERMS}
 
 _WIDE_QUANTITIES = {
     "Candle": ("volume", "buy_volume"),
@@ -83,6 +87,8 @@ def unit_of(field: Any) -> str:
     owner, name = field.containing_type.name, field.name
     if owner == "AccountLimits":  # they span instruments, and have `_display` fields
         return ""
+    if owner in {"OrderTerms", "ChangedTerms"}:
+        return _TERMS[name]
     if field.type in {FieldDescriptor.TYPE_INT64, FieldDescriptor.TYPE_SINT64}:
         return next((unit for unit, ends in _INTEGERS.items() if name.endswith(ends)), "")
     if (owner, name) in _NOTIONALS:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from exchange.model.orders.term_table import TERMS
+
 
 class Tag(IntEnum):
     """Tag numbers under their FIX names. Those from 5000 are user-defined."""
@@ -96,7 +98,9 @@ class Tag(IntEnum):
     MarginMode = 20006
 
 
-NAMES = {tag.value: tag.name for tag in Tag}
+TERM_TAGS = {term.fix: term for term in TERMS if term.fix}
+NAMES = {tag: term.name.title().replace("_", "") for tag, term in TERM_TAGS.items()}
+NAMES |= {tag.value: tag.name for tag in Tag}
 """These are accepted in every version of FIX."""
 
 _ERROR_NAMES = NAMES | {

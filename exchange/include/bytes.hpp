@@ -172,8 +172,7 @@ class In {
   In(const uint8_t* at, const uint8_t* end) : at_(at), end_(end) {}
 
   std::string error;
-  bool extended = true;  // whether records may have extensions
-  bool inner = true;     // and inner extensions
+  uint32_t rules_version = UINT32_MAX;  // extensions of later versions are not read
 
   const uint8_t* at() const { return at_; }
   size_t left() const { return static_cast<size_t>(end_ - at_); }
@@ -212,14 +211,9 @@ class In {
     return str(to, longest, ascii_only, field);
   }
 
-  // Skips the mark of an extension, if one follows.
-  [[gnu::always_inline]] bool extension() {
-    if (at_ == end_ || *at_ != kExtensionMark || !extended) return false;
-    ++at_;
-    return true;
-  }
-  [[gnu::always_inline]] bool inner_extension() {
-    if (at_ == end_ || *at_ != kExtensionMark || !inner) return false;
+  // Skips the mark of an extension of that rules version, if one follows.
+  [[gnu::always_inline]] bool extension(uint32_t since) {
+    if (at_ == end_ || *at_ != kExtensionMark || rules_version < since) return false;
     ++at_;
     return true;
   }

@@ -25,7 +25,9 @@ inline constexpr uint32_t kFirstOfSell = 16;
 inline constexpr uint32_t kRules8 = 8;
 inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kRules10 = 10;
-inline constexpr uint32_t kNewestRules = 10;
+inline constexpr uint32_t kRules11 = 11;
+inline constexpr uint32_t kMoreFlags = 0;
+inline constexpr uint32_t kNewestRules = 11;
 inline constexpr uint32_t kRecordsMax = 1000000;
 inline constexpr uint32_t kRecordBytesMax = 268435456;
 inline constexpr uint32_t kLegsMax = 500;
@@ -287,7 +289,7 @@ struct NewOrder {
   r.price = load<int64_t>(in.at() + 26);
   r.expire_ts_ns = load<uint64_t>(in.at() + 34);
   in.skip(42);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("NewOrder"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   return true;
@@ -334,7 +336,7 @@ struct CancelOrder {
   r.member_id = load<uint32_t>(in.at());
   r.order_id = load<uint64_t>(in.at() + 4);
   in.skip(12);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("CancelOrder"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   if (!in.str(r.orig_cl_ord_id, 36, true, "orig_cl_ord_id")) return false;
@@ -388,7 +390,7 @@ struct ReplaceOrder {
   r.order_qty = load<int64_t>(in.at() + 12);
   r.price = load<int64_t>(in.at() + 20);
   in.skip(28);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("ReplaceOrder"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   if (!in.str(r.orig_cl_ord_id, 36, true, "orig_cl_ord_id")) return false;
@@ -408,16 +410,6 @@ struct MassCancel {
   bool operator==(const MassCancel&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const MassCancel& r) {
-  out.u8(r.quotes_only);
-}
-inline bool get_extension(In& in, MassCancel& r) {
-  if (!in.need(1, "MassCancel")) return false;
-  r.quotes_only = load<uint8_t>(in.at());
-  in.skip(1);
-  return true;
-}
-
 [[gnu::always_inline]] inline void put_inner(Pen& out, const MassCancel& r) {
   out.u32(r.id_scope);
 }
@@ -425,6 +417,16 @@ inline bool get_inner(In& in, MassCancel& r) {
   if (!in.need(4, "MassCancel")) return false;
   r.id_scope = load<uint32_t>(in.at());
   in.skip(4);
+  return true;
+}
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const MassCancel& r) {
+  out.u8(r.quotes_only);
+}
+inline bool get_extension1(In& in, MassCancel& r) {
+  if (!in.need(1, "MassCancel")) return false;
+  r.quotes_only = load<uint8_t>(in.at());
+  in.skip(1);
   return true;
 }
 
@@ -437,7 +439,7 @@ inline bool get_inner(In& in, MassCancel& r) {
   out.str(r.cl_ord_id);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, MassCancel& r) {
   if (!in.need(13, "MassCancel")) return false;
@@ -446,11 +448,11 @@ inline bool get(In& in, MassCancel& r) {
   r.instrument_id = load<uint32_t>(in.at() + 8);
   r.side = load<uint8_t>(in.at() + 12);
   in.skip(13);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("MassCancel"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("MassCancel"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("MassCancel"));
   return true;
 }
 
@@ -467,19 +469,36 @@ struct OrderTerms {
   std::string_view oco_cl_ord_id{};
   u128 cash_qty{};
   std::string_view parent_cl_ord_id{};
-  [[gnu::always_inline]] bool is_extended() const { return cash_qty != u128{} || !parent_cl_ord_id.empty(); }
+  [[gnu::always_inline]] bool is_extended() const { return cash_qty != u128{} || !parent_cl_ord_id.empty() || is_extended2(); }
+  uint32_t more_flags{};
+  [[gnu::always_inline]] bool is_extended2() const { return more_flags != uint32_t{}; }
   bool operator==(const OrderTerms&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const OrderTerms& r) {
+[[gnu::always_inline]] inline void put_extension2(Pen& out, const OrderTerms& r) {
+  out.u32(r.more_flags);
+}
+inline bool get_extension2(In& in, OrderTerms& r) {
+  if (!in.need(4, "OrderTerms")) return false;
+  r.more_flags = load<uint32_t>(in.at());
+  in.skip(4);
+  return true;
+}
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const OrderTerms& r) {
   out.u128(r.cash_qty);
   out.str(r.parent_cl_ord_id);
+  if (!r.is_extended2()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension2(out, r);
 }
-inline bool get_extension(In& in, OrderTerms& r) {
+inline bool get_extension1(In& in, OrderTerms& r) {
   if (!in.need(16, "OrderTerms")) return false;
   r.cash_qty = load<u128>(in.at());
   in.skip(16);
   if (!in.str(r.parent_cl_ord_id, 36, true, "parent_cl_ord_id")) return false;
+  if (in.extension(kRules11)) [[unlikely]]
+    return get_extension2(in, r) && (r.is_extended2() || in.empty_extension("OrderTerms"));
   return true;
 }
 
@@ -496,7 +515,7 @@ inline bool get_extension(In& in, OrderTerms& r) {
   out.str(r.oco_cl_ord_id);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, OrderTerms& r) {
   if (!in.need(54, "OrderTerms")) return false;
@@ -511,8 +530,8 @@ inline bool get(In& in, OrderTerms& r) {
   r.stp_group = load<uint32_t>(in.at() + 50);
   in.skip(54);
   if (!in.str(r.oco_cl_ord_id, 36, true, "oco_cl_ord_id")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("OrderTerms"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("OrderTerms"));
   return true;
 }
 
@@ -545,10 +564,10 @@ struct ChangedTerms {
   bool operator==(const ChangedTerms&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const ChangedTerms& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const ChangedTerms& r) {
   out.u8(r.price_scaled);
 }
-inline bool get_extension(In& in, ChangedTerms& r) {
+inline bool get_extension1(In& in, ChangedTerms& r) {
   if (!in.need(1, "ChangedTerms")) return false;
   r.price_scaled = load<uint8_t>(in.at());
   in.skip(1);
@@ -564,7 +583,7 @@ inline bool get_extension(In& in, ChangedTerms& r) {
   out.i64(r.display_qty);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, ChangedTerms& r) {
   if (!in.need(41, "ChangedTerms")) return false;
@@ -575,8 +594,8 @@ inline bool get(In& in, ChangedTerms& r) {
   r.peg_limit = load<int64_t>(in.at() + 25);
   r.display_qty = load<int64_t>(in.at() + 33);
   in.skip(41);
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("ChangedTerms"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("ChangedTerms"));
   return true;
 }
 
@@ -802,7 +821,7 @@ struct Instrument {
   bool operator==(const Instrument&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Instrument& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Instrument& r) {
   out.u32(r.haircut_bp);
   out.u8(r.price_decimals);
   out.i64(r.price_offset);
@@ -818,7 +837,7 @@ struct Instrument {
   out.str(r.base_asset);
   out.str(r.isin);
 }
-inline bool get_extension(In& in, Instrument& r) {
+inline bool get_extension1(In& in, Instrument& r) {
   if (!in.need(47, "Instrument")) return false;
   r.haircut_bp = load<uint32_t>(in.at());
   r.price_decimals = load<uint8_t>(in.at() + 4);
@@ -862,7 +881,7 @@ inline bool get_extension(In& in, Instrument& r) {
   out.str(r.mic);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Instrument& r) {
   if (!in.need(76, "Instrument")) return false;
@@ -883,8 +902,8 @@ inline bool get(In& in, Instrument& r) {
   if (!in.str(r.symbol, 32, true, "symbol")) return false;
   if (!in.str(r.currency, 32, true, "currency")) return false;
   if (!in.str(r.mic, 32, true, "mic")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Instrument"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Instrument"));
   return true;
 }
 
@@ -943,15 +962,6 @@ struct CreateMember {
   bool operator==(const CreateMember&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const CreateMember& r) {
-  out.str(r.lei);
-}
-inline bool get_extension(In& in, CreateMember& r) {
-  if (!in.need(0, "CreateMember")) return false;
-  if (!in.str_apart(r.lei, 32, true, "lei")) return false;
-  return true;
-}
-
 [[gnu::always_inline]] inline void put_inner(Pen& out, const CreateMember& r) {
   out.u8(r.cash_only);
 }
@@ -962,6 +972,15 @@ inline bool get_inner(In& in, CreateMember& r) {
   return true;
 }
 
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const CreateMember& r) {
+  out.str(r.lei);
+}
+inline bool get_extension1(In& in, CreateMember& r) {
+  if (!in.need(0, "CreateMember")) return false;
+  if (!in.str_apart(r.lei, 32, true, "lei")) return false;
+  return true;
+}
+
 [[gnu::always_inline]] inline void put(Pen& out, const CreateMember& r) {
   if (r.has_inner()) [[unlikely]] out.u8(kExtensionMark), put_inner(out, r);
   out.str(r.name);
@@ -969,17 +988,17 @@ inline bool get_inner(In& in, CreateMember& r) {
   out.str(r.operator_);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, CreateMember& r) {
   if (!in.need(0, "CreateMember")) return false;
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("CreateMember"))) return false;
   if (!in.str_apart(r.name, 32, true, "name")) return false;
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("CreateMember"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("CreateMember"));
   return true;
 }
 
@@ -993,10 +1012,10 @@ struct UpdateMember {
   bool operator==(const UpdateMember&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const UpdateMember& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const UpdateMember& r) {
   out.str(r.lei);
 }
-inline bool get_extension(In& in, UpdateMember& r) {
+inline bool get_extension1(In& in, UpdateMember& r) {
   if (!in.need(0, "UpdateMember")) return false;
   if (!in.str_apart(r.lei, 32, true, "lei")) return false;
   return true;
@@ -1009,7 +1028,7 @@ inline bool get_extension(In& in, UpdateMember& r) {
   out.str(r.operator_);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, UpdateMember& r) {
   if (!in.need(5, "UpdateMember")) return false;
@@ -1018,8 +1037,8 @@ inline bool get(In& in, UpdateMember& r) {
   in.skip(5);
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("UpdateMember"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("UpdateMember"));
   return true;
 }
 
@@ -1034,11 +1053,11 @@ struct CreateAccount {
   bool operator==(const CreateAccount&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const CreateAccount& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const CreateAccount& r) {
   out.u8(r.independent);
   out.u8(r.cash_only);
 }
-inline bool get_extension(In& in, CreateAccount& r) {
+inline bool get_extension1(In& in, CreateAccount& r) {
   if (!in.need(2, "CreateAccount")) return false;
   r.independent = load<uint8_t>(in.at());
   r.cash_only = load<uint8_t>(in.at() + 1);
@@ -1053,7 +1072,7 @@ inline bool get_extension(In& in, CreateAccount& r) {
   out.str(r.operator_);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, CreateAccount& r) {
   if (!in.need(4, "CreateAccount")) return false;
@@ -1062,8 +1081,8 @@ inline bool get(In& in, CreateAccount& r) {
   if (!in.str_apart(r.name, 32, true, "name")) return false;
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("CreateAccount"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("CreateAccount"));
   return true;
 }
 
@@ -1077,10 +1096,10 @@ struct UpdateAccount {
   bool operator==(const UpdateAccount&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const UpdateAccount& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const UpdateAccount& r) {
   out.u8(r.independent);
 }
-inline bool get_extension(In& in, UpdateAccount& r) {
+inline bool get_extension1(In& in, UpdateAccount& r) {
   if (!in.need(1, "UpdateAccount")) return false;
   r.independent = load<uint8_t>(in.at());
   in.skip(1);
@@ -1094,7 +1113,7 @@ inline bool get_extension(In& in, UpdateAccount& r) {
   out.str(r.operator_);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, UpdateAccount& r) {
   if (!in.need(5, "UpdateAccount")) return false;
@@ -1103,8 +1122,8 @@ inline bool get(In& in, UpdateAccount& r) {
   in.skip(5);
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("UpdateAccount"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("UpdateAccount"));
   return true;
 }
 
@@ -1800,14 +1819,14 @@ struct FeeSchedule {
   bool operator==(const FeeSchedule&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const FeeSchedule& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const FeeSchedule& r) {
   out.i64(r.maker_per_unit);
   out.i64(r.taker_per_unit);
   out.i64(r.auction_per_unit);
   out.i64(r.per_order);
   out.u8(r.rounds_to_minor_unit);
 }
-inline bool get_extension(In& in, FeeSchedule& r) {
+inline bool get_extension1(In& in, FeeSchedule& r) {
   if (!in.need(33, "FeeSchedule")) return false;
   r.maker_per_unit = load<int64_t>(in.at());
   r.taker_per_unit = load<int64_t>(in.at() + 8);
@@ -1826,7 +1845,7 @@ inline bool get_extension(In& in, FeeSchedule& r) {
   out.i64(r.auction_ppm);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, FeeSchedule& r) {
   if (!in.need(30, "FeeSchedule")) return false;
@@ -1836,8 +1855,8 @@ inline bool get(In& in, FeeSchedule& r) {
   r.taker_ppm = load<int64_t>(in.at() + 14);
   r.auction_ppm = load<int64_t>(in.at() + 22);
   in.skip(30);
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("FeeSchedule"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("FeeSchedule"));
   return true;
 }
 
@@ -2255,7 +2274,7 @@ inline bool get(In& in, OrderState& r) {
   r.expire_ts_ns = load<uint64_t>(in.at() + 63);
   r.cum_notional = load<u128>(in.at() + 71);
   in.skip(87);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("OrderState"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   return true;
@@ -2380,10 +2399,10 @@ struct Transfer {
   bool operator==(const Transfer&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Transfer& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Transfer& r) {
   out.str(r.settles);
 }
-inline bool get_extension(In& in, Transfer& r) {
+inline bool get_extension1(In& in, Transfer& r) {
   if (!in.need(0, "Transfer")) return false;
   if (!in.str_apart(r.settles, 36, true, "settles")) return false;
   return true;
@@ -2398,7 +2417,7 @@ inline bool get_extension(In& in, Transfer& r) {
   out.str(r.reason);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Transfer& r) {
   if (!in.need(1, "Transfer")) return false;
@@ -2414,8 +2433,8 @@ inline bool get(In& in, Transfer& r) {
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (!in.str_apart(r.reason, 200, false, "reason")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Transfer"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Transfer"));
   return true;
 }
 
@@ -3236,10 +3255,10 @@ struct Rejected {
   bool operator==(const Rejected&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Rejected& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Rejected& r) {
   out.str(r.detail);
 }
-inline bool get_extension(In& in, Rejected& r) {
+inline bool get_extension1(In& in, Rejected& r) {
   if (!in.need(0, "Rejected")) return false;
   if (!in.str(r.detail, 200, false, "detail")) return false;
   return true;
@@ -3250,15 +3269,15 @@ inline bool get_extension(In& in, Rejected& r) {
   put(out, r.order);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Rejected& r) {
   if (!in.need(2, "Rejected")) return false;
   r.reason = load<uint16_t>(in.at());
   in.skip(2);
   if (!get(in, r.order)) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Rejected"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Rejected"));
   return true;
 }
 
@@ -3277,12 +3296,12 @@ struct Trade {
   bool operator==(const Trade&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Trade& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Trade& r) {
   out.i256(r.buy_fee);
   out.i256(r.sell_fee);
   out.str(r.currency);
 }
-inline bool get_extension(In& in, Trade& r) {
+inline bool get_extension1(In& in, Trade& r) {
   if (!in.need(64, "Trade")) return false;
   r.buy_fee = load<Int256>(in.at());
   r.sell_fee = load<Int256>(in.at() + 32);
@@ -3301,7 +3320,7 @@ inline bool get_extension(In& in, Trade& r) {
   put(out, r.sell);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Trade& r) {
   if (!in.need(29, "Trade")) return false;
@@ -3313,8 +3332,8 @@ inline bool get(In& in, Trade& r) {
   in.skip(29);
   if (!get(in, r.buy)) return false;
   if (!get(in, r.sell)) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Trade"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Trade"));
   return true;
 }
 
@@ -3437,15 +3456,6 @@ struct CancelRejected {
   bool operator==(const CancelRejected&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const CancelRejected& r) {
-  out.str(r.detail);
-}
-inline bool get_extension(In& in, CancelRejected& r) {
-  if (!in.need(0, "CancelRejected")) return false;
-  if (!in.str(r.detail, 200, false, "detail")) return false;
-  return true;
-}
-
 [[gnu::always_inline]] inline void put_inner(Pen& out, const CancelRejected& r) {
   out.u32(r.id_scope);
   out.u32(r.account_id);
@@ -3455,6 +3465,15 @@ inline bool get_inner(In& in, CancelRejected& r) {
   r.id_scope = load<uint32_t>(in.at());
   r.account_id = load<uint32_t>(in.at() + 4);
   in.skip(8);
+  return true;
+}
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const CancelRejected& r) {
+  out.str(r.detail);
+}
+inline bool get_extension1(In& in, CancelRejected& r) {
+  if (!in.need(0, "CancelRejected")) return false;
+  if (!in.str(r.detail, 200, false, "detail")) return false;
   return true;
 }
 
@@ -3470,7 +3489,7 @@ inline bool get_inner(In& in, CancelRejected& r) {
   out.str(r.orig_cl_ord_id);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, CancelRejected& r) {
   if (!in.need(20, "CancelRejected")) return false;
@@ -3481,12 +3500,12 @@ inline bool get(In& in, CancelRejected& r) {
   r.instrument_id = load<uint32_t>(in.at() + 8);
   r.order_id = load<uint64_t>(in.at() + 12);
   in.skip(20);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("CancelRejected"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   if (!in.str(r.orig_cl_ord_id, 36, true, "orig_cl_ord_id")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("CancelRejected"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("CancelRejected"));
   return true;
 }
 
@@ -3556,7 +3575,7 @@ inline bool get(In& in, MassCanceled& r) {
   r.side = load<uint8_t>(in.at() + 12);
   r.canceled_count = load<uint32_t>(in.at() + 13);
   in.skip(17);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("MassCanceled"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   return true;
@@ -3762,10 +3781,10 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Member& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Member& r) {
   out.str(r.lei);
 }
-inline bool get_extension(In& in, Member& r) {
+inline bool get_extension1(In& in, Member& r) {
   if (!in.need(0, "Member")) return false;
   if (!in.str(r.lei, 32, true, "lei")) return false;
   return true;
@@ -3777,7 +3796,7 @@ inline bool get_extension(In& in, Member& r) {
   out.str(r.name);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Member& r) {
   if (!in.need(5, "Member")) return false;
@@ -3785,8 +3804,8 @@ inline bool get(In& in, Member& r) {
   r.standing = load<uint8_t>(in.at() + 4);
   in.skip(5);
   if (!in.str(r.name, 32, true, "name")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Member"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Member"));
   return true;
 }
 
@@ -3818,10 +3837,10 @@ struct Account {
   bool operator==(const Account&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Account& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Account& r) {
   out.u8(r.independent);
 }
-inline bool get_extension(In& in, Account& r) {
+inline bool get_extension1(In& in, Account& r) {
   if (!in.need(1, "Account")) return false;
   r.independent = load<uint8_t>(in.at());
   in.skip(1);
@@ -3835,7 +3854,7 @@ inline bool get_extension(In& in, Account& r) {
   out.str(r.name);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Account& r) {
   if (!in.need(9, "Account")) return false;
@@ -3844,8 +3863,8 @@ inline bool get(In& in, Account& r) {
   r.standing = load<uint8_t>(in.at() + 8);
   in.skip(9);
   if (!in.str(r.name, 32, true, "name")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Account"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Account"));
   return true;
 }
 
@@ -4443,10 +4462,10 @@ struct TradeBusted {
   bool operator==(const TradeBusted&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const TradeBusted& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const TradeBusted& r) {
   out.u8(r.revised);
 }
-inline bool get_extension(In& in, TradeBusted& r) {
+inline bool get_extension1(In& in, TradeBusted& r) {
   if (!in.need(1, "TradeBusted")) return false;
   r.revised = load<uint8_t>(in.at());
   in.skip(1);
@@ -4467,7 +4486,7 @@ inline bool get_extension(In& in, TradeBusted& r) {
   out.str(r.reason);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, TradeBusted& r) {
   if (!in.need(92, "TradeBusted")) return false;
@@ -4483,8 +4502,8 @@ inline bool get(In& in, TradeBusted& r) {
   if (!in.str(r.currency, 32, true, "currency")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
   if (!in.str(r.reason, 200, false, "reason")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("TradeBusted"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("TradeBusted"));
   return true;
 }
 
@@ -4509,10 +4528,10 @@ struct TradeCorrected {
   bool operator==(const TradeCorrected&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const TradeCorrected& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const TradeCorrected& r) {
   out.u8(r.revised);
 }
-inline bool get_extension(In& in, TradeCorrected& r) {
+inline bool get_extension1(In& in, TradeCorrected& r) {
   if (!in.need(1, "TradeCorrected")) return false;
   r.revised = load<uint8_t>(in.at());
   in.skip(1);
@@ -4537,7 +4556,7 @@ inline bool get_extension(In& in, TradeCorrected& r) {
   out.str(r.reason);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, TradeCorrected& r) {
   if (!in.need(172, "TradeCorrected")) return false;
@@ -4557,8 +4576,8 @@ inline bool get(In& in, TradeCorrected& r) {
   if (!in.str(r.currency, 32, true, "currency")) return false;
   if (!in.str(r.operator_, 32, true, "operator")) return false;
   if (!in.str(r.reason, 200, false, "reason")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("TradeCorrected"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("TradeCorrected"));
   return true;
 }
 
@@ -4574,10 +4593,10 @@ struct VariationSettled {
   bool operator==(const VariationSettled&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const VariationSettled& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const VariationSettled& r) {
   out.u8(r.cause);
 }
-inline bool get_extension(In& in, VariationSettled& r) {
+inline bool get_extension1(In& in, VariationSettled& r) {
   if (!in.need(1, "VariationSettled")) return false;
   r.cause = load<uint8_t>(in.at());
   in.skip(1);
@@ -4593,7 +4612,7 @@ inline bool get_extension(In& in, VariationSettled& r) {
   out.str(r.currency);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, VariationSettled& r) {
   if (!in.need(80, "VariationSettled")) return false;
@@ -4604,8 +4623,8 @@ inline bool get(In& in, VariationSettled& r) {
   r.amount = load<Int256>(in.at() + 48);
   in.skip(80);
   if (!in.str(r.currency, 32, true, "currency")) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("VariationSettled"));
+  if (in.extension(kRules10)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("VariationSettled"));
   return true;
 }
 
@@ -4815,10 +4834,10 @@ struct Requeued {
   bool operator==(const Requeued&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const Requeued& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const Requeued& r) {
   out.i64(r.shown_qty);
 }
-inline bool get_extension(In& in, Requeued& r) {
+inline bool get_extension1(In& in, Requeued& r) {
   if (!in.need(8, "Requeued")) return false;
   r.shown_qty = load<int64_t>(in.at());
   in.skip(8);
@@ -4831,7 +4850,7 @@ inline bool get_extension(In& in, Requeued& r) {
   out.u8(r.is_parked);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, Requeued& r) {
   if (!in.need(13, "Requeued")) return false;
@@ -4839,8 +4858,8 @@ inline bool get(In& in, Requeued& r) {
   r.order_id = load<uint64_t>(in.at() + 4);
   r.is_parked = load<uint8_t>(in.at() + 12);
   in.skip(13);
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("Requeued"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("Requeued"));
   return true;
 }
 
@@ -5514,10 +5533,10 @@ struct LateMinuteRow {
   bool operator==(const LateMinuteRow&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const LateMinuteRow& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const LateMinuteRow& r) {
   out.u64(r.value_high);
 }
-inline bool get_extension(In& in, LateMinuteRow& r) {
+inline bool get_extension1(In& in, LateMinuteRow& r) {
   if (!in.need(8, "LateMinuteRow")) return false;
   r.value_high = load<uint64_t>(in.at());
   in.skip(8);
@@ -5532,7 +5551,7 @@ inline bool get_extension(In& in, LateMinuteRow& r) {
   out.u128(r.value);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, LateMinuteRow& r) {
   if (!in.need(52, "LateMinuteRow")) return false;
@@ -5542,8 +5561,8 @@ inline bool get(In& in, LateMinuteRow& r) {
   r.qty = load<u128>(in.at() + 20);
   r.value = load<u128>(in.at() + 36);
   in.skip(52);
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("LateMinuteRow"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("LateMinuteRow"));
   return true;
 }
 
@@ -5774,7 +5793,7 @@ inline bool get(In& in, RememberedOrderRow& r) {
   r.is_refused = load<uint8_t>(in.at() + 39);
   in.skip(40);
   if (!get(in, r.refused)) return false;
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("RememberedOrderRow"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   if (!in.str(r.orig_cl_ord_id, 36, true, "orig_cl_ord_id")) return false;
@@ -6070,10 +6089,10 @@ struct BracketExit {
   bool operator==(const BracketExit&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const BracketExit& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const BracketExit& r) {
   out.i64(r.limit_qty);
 }
-inline bool get_extension(In& in, BracketExit& r) {
+inline bool get_extension1(In& in, BracketExit& r) {
   if (!in.need(8, "BracketExit")) return false;
   r.limit_qty = load<int64_t>(in.at());
   in.skip(8);
@@ -6087,7 +6106,7 @@ inline bool get_extension(In& in, BracketExit& r) {
   out.i64(r.due_qty);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, BracketExit& r) {
   if (!in.need(32, "BracketExit")) return false;
@@ -6096,8 +6115,8 @@ inline bool get(In& in, BracketExit& r) {
   r.sibling_id = load<uint64_t>(in.at() + 16);
   r.due_qty = load<int64_t>(in.at() + 24);
   in.skip(32);
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("BracketExit"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("BracketExit"));
   return true;
 }
 
@@ -6206,7 +6225,7 @@ inline bool get(In& in, RecentRow& r) {
   r.ts_ns = load<uint64_t>(in.at());
   r.member_id = load<uint32_t>(in.at() + 8);
   in.skip(12);
-  if (in.inner_extension()) [[unlikely]]
+  if (in.extension(kRules10)) [[unlikely]]
     if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("RecentRow"))) return false;
   if (!in.str(r.cl_ord_id, 36, true, "cl_ord_id")) return false;
   return true;
@@ -7282,7 +7301,7 @@ struct MovedOrder {
   bool operator==(const MovedOrder&) const = default;
 };
 
-[[gnu::always_inline]] inline void put_extension(Pen& out, const MovedOrder& r) {
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const MovedOrder& r) {
   out.i64(r.shown_qty);
   out.u64(r.linked_id);
   out.u8(r.is_waiting);
@@ -7290,7 +7309,7 @@ struct MovedOrder {
   out.i64(r.cap_price);
   put(out, r.terms);
 }
-inline bool get_extension(In& in, MovedOrder& r) {
+inline bool get_extension1(In& in, MovedOrder& r) {
   if (!in.need(33, "MovedOrder")) return false;
   r.shown_qty = load<int64_t>(in.at());
   r.linked_id = load<uint64_t>(in.at() + 8);
@@ -7307,15 +7326,15 @@ inline bool get_extension(In& in, MovedOrder& r) {
   put(out, r.order);
   if (!r.is_extended()) [[likely]] return;
   out.u8(kExtensionMark);
-  put_extension(out, r);
+  put_extension1(out, r);
 }
 inline bool get(In& in, MovedOrder& r) {
   if (!in.need(8, "MovedOrder")) return false;
   r.entry_ts_ns = load<uint64_t>(in.at());
   in.skip(8);
   if (!get(in, r.order)) return false;
-  if (in.extension()) [[unlikely]]
-    return get_extension(in, r) && (r.is_extended() || in.empty_extension("MovedOrder"));
+  if (in.extension(kRules9)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("MovedOrder"));
   return true;
 }
 
@@ -7337,6 +7356,7 @@ inline bool get(In& in, UsedId& r) {
   return true;
 }
 
+inline constexpr std::string_view OrderTerms::*kIdTerms[] = {&OrderTerms::oco_cl_ord_id, &OrderTerms::parent_cl_ord_id};
 constexpr uint8_t kind_of(const Accepted*) { return 1; }
 constexpr uint8_t kind_of(const Rejected*) { return 2; }
 constexpr uint8_t kind_of(const Trade*) { return 3; }
@@ -7421,8 +7441,8 @@ constexpr uint8_t kind_of(const FundingFixed*) { return 126; }
 template <class Visit>
 [[gnu::always_inline]]
 inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
-                         [[maybe_unused]] uint32_t rules_version = kNewestRules) {
-  in.inner = rules_version >= kRules10;
+                         uint32_t rules_version = kNewestRules) {
+  in.rules_version = rules_version;
   if (version == 1) switch (kind) {
     case 1: {
       NewOrder command;
@@ -7443,21 +7463,18 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       return true;
     }
     case 4: {
-      in.extended = rules_version >= kRules9;
       MassCancel command;
       if (!get(in, command) || !in.at_end("MassCancel")) return false;
       visit(command);
       return true;
     }
     case 5: {
-      in.extended = rules_version >= kRules9;
       NewOrderWithTerms command;
       if (!get(in, command) || !in.at_end("NewOrderWithTerms")) return false;
       visit(command);
       return true;
     }
     case 6: {
-      in.extended = rules_version >= kRules9;
       ReplaceOrderWithTerms command;
       if (!get(in, command) || !in.at_end("ReplaceOrderWithTerms")) return false;
       visit(command);
@@ -7488,42 +7505,36 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       return true;
     }
     case 20: {
-      in.extended = rules_version >= kRules9;
       CreateInstrument command;
       if (!get(in, command) || !in.at_end("CreateInstrument")) return false;
       visit(command);
       return true;
     }
     case 21: {
-      in.extended = rules_version >= kRules9;
       UpdateInstrument command;
       if (!get(in, command) || !in.at_end("UpdateInstrument")) return false;
       visit(command);
       return true;
     }
     case 22: {
-      in.extended = rules_version >= kRules9;
       CreateMember command;
       if (!get(in, command) || !in.at_end("CreateMember")) return false;
       visit(command);
       return true;
     }
     case 23: {
-      in.extended = rules_version >= kRules9;
       UpdateMember command;
       if (!get(in, command) || !in.at_end("UpdateMember")) return false;
       visit(command);
       return true;
     }
     case 24: {
-      in.extended = rules_version >= kRules10;
       CreateAccount command;
       if (!get(in, command) || !in.at_end("CreateAccount")) return false;
       visit(command);
       return true;
     }
     case 25: {
-      in.extended = rules_version >= kRules10;
       UpdateAccount command;
       if (!get(in, command) || !in.at_end("UpdateAccount")) return false;
       visit(command);
@@ -7644,7 +7655,6 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       return true;
     }
     case 66: {
-      in.extended = rules_version >= kRules10;
       SetFeeSchedule command;
       if (!get(in, command) || !in.at_end("SetFeeSchedule")) return false;
       visit(command);
@@ -7702,7 +7712,6 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
     }
     case 93: {
       if (rules_version < 9) break;
-      in.extended = rules_version >= kRules9;
       RecallOrder command;
       if (!get(in, command) || !in.at_end("RecallOrder")) return false;
       visit(command);
@@ -7724,7 +7733,6 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
     }
     case 102: {
       if (rules_version < 9) break;
-      in.extended = rules_version >= kRules10;
       Transfer command;
       if (!get(in, command) || !in.at_end("Transfer")) return false;
       visit(command);

@@ -19,7 +19,7 @@ fixed fields, the nested records, the lists of nested records, the strings.
 Fields after a `|` in a table are its *extension*, added by a later rules version. While all have
 their defaults they take no bytes, so older records decode unchanged. Otherwise the record is
 followed by the byte 0xFF and the extension. An extended record may therefore be followed only by
-a string, whose length is never 0xFF, or by nothing.
+a string, whose length is never 0xFF, or by nothing. A further `|` extends the extension.
 
 Fields after a `||` are an *inner extension* of numbers and strings, from rules version 10. It
 stands with the same mark before the record's own strings, so anything may follow the record.
@@ -37,7 +37,7 @@ import msgspec
 
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.units import CL_ORD_ID_MAX, NAME_MAX, TEXT_MAX
-from exchange.model.versions.rules_version import RULES_9
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9, RULES_10
 
 FIXED_CODES = {
     "u8": "B",
@@ -70,13 +70,13 @@ class Layout(Generic[R]):
         fields: "name type, name type, ..." with the types of the module docstring.
         nested: the layouts of the fields of type `record`, then of those of type `list`, each in
             the order in which they stand.
-        since: the rules version that added the extension.
+        since: the rules version that added the extension, or one for each if there are several.
     """
 
     def __init__(
-        self, record: type[R], fields: str, *nested: Layout[Any], since: int = RULES_9
+        self, record: type[R], fields: str, *nested: Layout[Any], since: int | list[int] = RULES_9
     ) -> None:
-        self.since = since
+        self.since, *later = [since] if isinstance(since, int) else since
         fields, _, inside = fields.partition("||")
         fields, _, added = fields.partition("|")
         pairs = [(item.split()[0], item.split()[1]) for item in fields.split(",")]
@@ -90,14 +90,15 @@ class Layout(Generic[R]):
             self.inner_defaults = defaults[-count:]
             declared, defaults = declared[:-count], defaults[:-count]
         self._inner_from = len(declared)
+        optional = self._inner_from - len(pairs)
+        self.defaults = defaults[-optional:] if optional else ()
         self.extension: Layout[Any] | None = None
         if added:
             own = sum(kind in {"record", "list"} for _, kind in pairs)
-            extra = msgspec.defstruct(record.__name__, declared[len(pairs) :])
-            self.extension = Layout(extra, added, *nested[own:])
+            rows = zip(declared[len(pairs) :], [Any] * optional, self.defaults, strict=True)
+            extra = msgspec.defstruct(record.__name__, list(rows))
+            self.extension = Layout(extra, added, *nested[own:], since=later or self.since)
             declared, nested = declared[: len(pairs)], nested[:own]
-        optional = self._inner_from - len(pairs)
-        self.defaults = defaults[-optional:] if optional else ()
         if [name for name, _ in pairs] != declared:
             raise TypeError(f"layout of {record.__name__} does not list its fields: {declared}")
         fixed = [i for i, (_, kind) in enumerate(pairs) if kind in FIXED_CODES]
@@ -132,8 +133,9 @@ class Layout(Generic[R]):
 
     @property
     def extended_since(self) -> int:
-        """The rules version that extended this record or one nested in it; 0 = none did."""
-        return max((part.since for part in (self, *self.nested) if part.extension), default=0)
+        """The last rules version that extended this record or one nested in it; 0 = none did."""
+        own = [self.since, self.extension.extended_since] if self.extension else []
+        return max([0, *own, *(part.extended_since for part in self.nested)])
 
     @property
     def inner_at(self) -> int | None:
@@ -179,27 +181,21 @@ class Layout(Generic[R]):
         return b"".join(parts)
 
     def decode(
-        self,
-        data: bytes,
-        start: int = 0,
-        end: int | None = None,
-        *,
-        extended: bool = True,
-        inner: bool = True,
+        self, data: bytes, start: int = 0, end: int | None = None, rules: int = NEWEST_RULES
     ) -> R:
-        """The record that fills `data[start:end]` exactly; the flags permit extensions.
+        """The record that fills `data[start:end]` exactly, as that rules version reads it.
 
         Raises:
             CodecError: too short, too long, or a string that is not what its type says.
         """
         stop = len(data) if end is None else end
-        value, at = self.decode_at(data, start, stop, extended=extended, inner=inner)
+        value, at = self.decode_at(data, start, stop, rules)
         if at != stop:
             raise CodecError(f"{self.record.__name__}: {stop - at} bytes left over")
         return value
 
     def decode_at(
-        self, data: bytes, start: int, stop: int, *, extended: bool = True, inner: bool = True
+        self, data: bytes, start: int, stop: int, rules: int = NEWEST_RULES
     ) -> tuple[R, int]:
         """The record that begins at `start` and ends before `stop`, and where it ends."""
         at = start + self._struct.size
@@ -209,31 +205,31 @@ class Layout(Generic[R]):
         for i, _, signed in self._wide:
             values[i] = int.from_bytes(values[i], "little", signed=signed)
         for layout in self._records:
-            nested, at = layout.decode_at(data, at, stop, extended=extended, inner=inner)
+            nested, at = layout.decode_at(data, at, stop, rules)
             values.append(nested)
         for layout in self._lists:
             several, at = _decode_list(data, at, stop, layout)
             values.append(several)
         inside = None
-        if self.inner is not None and inner and at < stop and data[at] == EXTENSION_MARK[0]:
-            inside, at = self.inner.decode_added(data, at, stop, self.inner_defaults)
+        if self.inner and at < stop and data[at] == EXTENSION_MARK[0] and rules >= RULES_10:
+            inside, at = self.inner.decode_added(data, at, stop, self.inner_defaults, rules)
         for name, kind in self._strings:
             text, at = _decode_string(data, at, stop, kind, name)
             values.append(text)
         if self._to_class_order is not None:
             values = list(self._to_class_order(values))
-        if self.extension is not None and extended and at < stop and data[at] == EXTENSION_MARK[0]:
-            added, at = self.extension.decode_added(data, at, stop, self.defaults)
+        if self.extension and at < stop and data[at] == EXTENSION_MARK[0] and rules >= self.since:
+            added, at = self.extension.decode_added(data, at, stop, self.defaults, rules)
             values += added
         elif inside:
             values += self.defaults
         return self.record(*values, *inside) if inside else self.record(*values), at
 
     def decode_added(
-        self, data: bytes, mark: int, stop: int, defaults: tuple[Any, ...]
+        self, data: bytes, mark: int, stop: int, defaults: tuple[Any, ...], rules: int
     ) -> tuple[tuple[Any, ...], int]:
         """The values of this extension, whose mark is at `mark`, and where it ends."""
-        extra, at = self.decode_at(data, mark + 1, stop)
+        extra, at = self.decode_at(data, mark + 1, stop, rules)
         added = msgspec.structs.astuple(extra)
         if added == defaults:
             raise CodecError(f"{self.record.__name__}: an empty extension")

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.scenario.statement import Kind
+from exchange.scenario.terms import FLAG_WORDS, KEYS
 
 
 class Form(NamedTuple):
@@ -42,11 +43,8 @@ INSTRUMENT_KEYS = _set(
     " coupon coupons_per_year day_count"
 )
 
-_NEW_KEYS = _set(
-    "type tif stop trail peg offset cap display min_qty expire stp group oco account"
-    " cash_qty parent"
-)
-_REPLACE_KEYS = _set("qty price new display min_qty stop trail offset cap expire")
+_NEW_KEYS = _set("type tif expire stp account").union(KEYS)
+_REPLACE_KEYS = _set("qty price new min_qty expire").union(k for k in KEYS if KEYS[k].replace)
 _OPERATOR = _set("reason request_id")
 _LIMIT_KEYS = _set(
     "retail pdt type max_order_qty max_order_notional position_limit credit_limit collar"
@@ -81,10 +79,7 @@ COMMANDS: dict[str, Form] = {
         "new MEMBER CL_ORD_ID SYMBOL buy|sell QTY [@ PRICE | market] [key=value ...] [flags]",
         (5, 5),
         _NEW_KEYS,
-        _set(
-            "market hidden post_only post_only_reprice aon reduce_only dark short short_exempt"
-            " agency principal riskless_principal quote on_mark on_index reuse_id"
-        ),
+        _set("market").union(FLAG_WORDS),
         priced=True,
     ),
     "replace": Form(
@@ -322,7 +317,7 @@ EXPECTATIONS: dict[str, Form] = {
     "terms": Form(
         "terms CL_ORD_ID [stop=10.50] [price=..] [offset=..] [display=..]",
         (1, 1),
-        _TERMS | _set("stop trail peg offset cap display min_qty group oco"),
+        _TERMS.union(KEYS),
     ),
     "phase": Form("phase SYMBOL PHASE", (2, 2), _set("previous reason")),
     "indicative": Form("indicative SYMBOL PRICE QTY", (3, 3), _set("imbalance")),

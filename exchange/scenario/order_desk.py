@@ -17,39 +17,22 @@ from exchange.model.command import (
     NewOrderWithTerms,
     ReplaceOrder,
     ReplaceOrderWithTerms,
+    with_terms,
 )
-from exchange.model.enums import OrderFlag, OrdType, Side, StpMode, TimeInForce
+from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Event
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.identity import REUSE_ID
-from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED
+from exchange.model.orders.terms import NOTHING_CHANGED
 from exchange.scenario.decimals import nanoseconds, to_integer, to_price
 from exchange.scenario.faults import NotSupportedFault, StatementFault
 from exchange.scenario.instrument_fields import number_of
 from exchange.scenario.names import OrderNames
 from exchange.scenario.parties import Parties
 from exchange.scenario.statement import Words
-from exchange.scenario.terms import changed_terms, order_terms
+from exchange.scenario.terms import FLAG_WORDS, changed_terms, order_terms
 from exchange.scenario.venue import Venue
 
 _REPLACE_NOT_YET = ("min_qty", "expire")
-_FLAGS: dict[str, int] = {
-    "post_only": OrderFlag.POST_ONLY,
-    "post_only_reprice": OrderFlag.POST_ONLY_REPRICE,
-    "hidden": OrderFlag.HIDDEN,
-    "aon": OrderFlag.ALL_OR_NONE,
-    "reduce_only": OrderFlag.REDUCE_ONLY,
-    "dark": OrderFlag.DARK_BOOK,
-    "short": OrderFlag.SHORT_SELL,
-    "short_exempt": OrderFlag.SHORT_EXEMPT,
-    "agency": OrderFlag.AGENCY,
-    "principal": OrderFlag.PRINCIPAL,
-    "riskless_principal": OrderFlag.RISKLESS_PRINCIPAL,
-    "quote": OrderFlag.QUOTE,
-    "on_mark": OrderFlag.TRIGGER_ON_MARK,
-    "on_index": OrderFlag.TRIGGER_ON_INDEX,
-    "reuse_id": REUSE_ID,
-}
 
 
 _PlainCommand = NewOrder | ReplaceOrder | CancelOrder | MassCancel
@@ -83,7 +66,7 @@ class OrderDesk:
         scale = PriceScale.of(instrument)
         flags = scale.order_flags
         for flag in words.flags:
-            flags |= _FLAGS.get(flag, 0)
+            flags |= FLAG_WORDS.get(flag, 0)
         expire_ts_ns = self._venue.now_ns + nanoseconds(keys["expire"]) if "expire" in keys else 0
         tif = keys.get("tif", "gtd" if expire_ts_ns else "day")
         decimals = instrument.qty_decimals if instrument else 0
@@ -104,8 +87,7 @@ class OrderDesk:
         linked = self._names.current(member_id, keys["oco"]) if "oco" in keys else ""
         parent = self._names.current(member_id, keys["parent"]) if "parent" in keys else ""
         terms = order_terms(keys, decimals, scale, linked, parent)
-        command = plain if terms == NO_TERMS else NewOrderWithTerms(plain, terms)
-        return self._send(member, plain, command)
+        return self._send(member, plain, with_terms(plain, terms))
 
     def replace(self, words: Words) -> list[Event]:
         """`replace MEMBER CL_ORD_ID [qty=] [price=] [new=] [stop=] [trail=] ...`."""

@@ -9,10 +9,11 @@ key that a file may compare; which of them a line shows when it is printed or re
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from exchange.model import event as e
 from exchange.model.command import CommandKind
-from exchange.model.enums import CancelReason, OrdStatus, PegType, Phase, Side, TrailUnit
+from exchange.model.enums import CancelReason, OrdStatus, Phase, Side, TrailUnit
 from exchange.model.event import Event, EventKind, OrderState
 from exchange.model.market.dark import is_dark
 from exchange.model.market.instrument import Instrument
@@ -20,9 +21,11 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.retirement import RetiredRetry
+from exchange.model.orders.term_table import Term, Unit
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
+from exchange.model.versions.rules_version import RULES_8
 from exchange.scenario.decimals import decimals_of
 from exchange.scenario.names import OrderNames
 from exchange.scenario.parties import Parties
@@ -30,6 +33,7 @@ from exchange.scenario.render_market import market_words
 from exchange.scenario.render_money import money_words
 from exchange.scenario.render_perpetual import perpetual_words
 from exchange.scenario.statement import Words
+from exchange.scenario.terms import KEYS
 from exchange.scenario.venue import Venue
 
 _SHOWN = {
@@ -180,21 +184,26 @@ class Renderer:
 
     def special_terms(self, order: OrderState, terms: OrderTerms) -> dict[str, str]:
         """The terms of an order as the keys of `new` write them."""
-        instrument_id = order.instrument_id
-        trail = f"{terms.trail}bp"
-        if terms.trail_unit != TrailUnit.BASIS_POINTS:
-            trail = self.price(terms.trail, instrument_id, is_step=True)
-        return {
-            "stop": self.price(terms.stop_price, instrument_id),
-            "trail": trail,
-            "peg": PegType(terms.peg).name.lower() if terms.peg else "none",
-            "offset": self.price(terms.peg_offset, instrument_id, is_step=True),
-            "cap": self.price(terms.peg_limit, instrument_id),
-            "display": self.qty(terms.display_qty, instrument_id),
-            "min_qty": self.qty(terms.min_qty, instrument_id),
-            "group": str(terms.stp_group),
-            "oco": self._names.shown(order.member_id, terms.oco_cl_ord_id) or "none",
+        keys = {
+            key: self._term(order, term, value)
+            for key, term in KEYS.items()
+            if (value := getattr(terms, term.name)) or term.since == RULES_8
         }
+        if terms.trail_unit == TrailUnit.BASIS_POINTS:
+            keys["trail"] = f"{terms.trail}bp"
+        return keys
+
+    def _term(self, order: OrderState, term: Term, value: Any) -> str:
+        match term.unit:
+            case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
+                return self.price(value, order.instrument_id, is_step=term.unit is not Unit.PRICE)
+            case Unit.QUANTITY:
+                return self.qty(value, order.instrument_id)
+            case Unit.CHOICE:
+                return term.choices(value).name.lower() if value else "none"
+            case Unit.ID:
+                return self._names.shown(order.member_id, value) or "none"
+        return decimal_text(value, CASH_DECIMALS if term.unit is Unit.CASH else 0)
 
     def _report(self, event: Event) -> Words | None:
         match event:

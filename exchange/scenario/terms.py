@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from typing import Any
 
-from exchange.model.enums import PegType, TrailUnit
+from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.identity import REUSE_ID
+from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, Unit
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import to_integer, to_price
@@ -14,7 +17,9 @@ from exchange.scenario.faults import StatementFault
 from exchange.scenario.instrument_fields import number_of
 
 _BASIS_POINTS = re.compile(r"([0-9]{1,9})bp")
-_GROUP = re.compile(r"[0-9]{1,9}")
+_COUNT = re.compile(r"[0-9]{1,9}")
+KEYS = {"group" if term.name == "stp_group" else term.option: term for term in NAMED_TERMS}
+FLAG_WORDS = {flag.option: flag.bit.value for flag in FLAGS} | {"reuse_id": REUSE_ID}
 
 
 def order_terms(
@@ -25,56 +30,34 @@ def order_terms(
     parent_cl_ord_id: str,
 ) -> OrderTerms:
     """The terms that the keys of a `new` give; `oco_cl_ord_id` is the id that `oco=` means now."""
-    trail, trail_unit = _trail(keys, scale.steps)
-    return OrderTerms(
-        stop_price=_price(keys, "stop", scale),
-        trail=trail,
-        trail_unit=trail_unit,
-        peg=number_of(PegType, keys["peg"], "peg") if "peg" in keys else 0,
-        peg_offset=_price(keys, "offset", scale.steps),
-        peg_limit=_price(keys, "cap", scale),
-        display_qty=_qty(keys, "display", qty_decimals),
-        min_qty=_qty(keys, "min_qty", qty_decimals),
-        stp_group=_group(keys),
-        oco_cl_ord_id=oco_cl_ord_id,
-        cash_qty=_qty(keys, "cash_qty", CASH_DECIMALS),
-        parent_cl_ord_id=parent_cl_ord_id,
-    )
+    terms = _given({**keys, "oco": oco_cl_ord_id, "parent": parent_cl_ord_id}, qty_decimals, scale)
+    if "trail" in keys:
+        in_points = _BASIS_POINTS.fullmatch(keys["trail"])
+        terms["trail_unit"] = (TrailUnit.BASIS_POINTS if in_points else TrailUnit.PRICE).value
+    return OrderTerms(**terms)
 
 
 def changed_terms(keys: Mapping[str, str], qty_decimals: int, scale: PriceScale) -> ChangedTerms:
     """The terms that the keys of a `replace` change."""
-    return ChangedTerms(
-        stop_price=_price(keys, "stop", scale),
-        trail=_trail(keys, scale.steps)[0],
-        peg_offset_given=int("offset" in keys),
-        price_scaled=int(not scale.is_default),
-        peg_offset=_price(keys, "offset", scale.steps),
-        peg_limit=_price(keys, "cap", scale),
-        display_qty=_qty(keys, "display", qty_decimals),
-    )
+    offsets = {f"{t.name}_given": 1 for k, t in KEYS.items() if k in keys and t.unit is Unit.OFFSET}
+    terms = _given(keys, qty_decimals, scale)
+    return ChangedTerms(**terms, **offsets, price_scaled=int(not scale.is_default))
 
 
-def _price(keys: Mapping[str, str], key: str, scale: PriceScale) -> int:
-    return to_price(keys[key], scale) if key in keys else 0
+def _given(keys: Mapping[str, str], decimals: int, scale: PriceScale) -> dict[str, Any]:
+    return {t.name: _value(t, keys[k], decimals, scale) for k, t in KEYS.items() if k in keys}
 
 
-def _qty(keys: Mapping[str, str], key: str, decimals: int) -> int:
-    return to_integer(keys[key], decimals) if key in keys else 0
-
-
-def _trail(keys: Mapping[str, str], scale: PriceScale) -> tuple[int, int]:
-    """`0.05` is a price, `50bp` basis points."""
-    if "trail" not in keys:
-        return 0, 0
-    points = _BASIS_POINTS.fullmatch(keys["trail"])
-    if points is not None:
-        return int(points[1]), TrailUnit.BASIS_POINTS.value
-    return to_price(keys["trail"], scale), TrailUnit.PRICE.value
-
-
-def _group(keys: Mapping[str, str]) -> int:
-    text = keys.get("group", "0")
-    if not _GROUP.fullmatch(text):
-        raise StatementFault(f"{text!r} is not an STP group; expected a number")
-    return int(text)
+def _value(term: Term, text: str, qty_decimals: int, scale: PriceScale) -> int | str:
+    match term.unit:
+        case Unit.TRAIL if points := _BASIS_POINTS.fullmatch(text):
+            return int(points[1])
+        case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
+            return to_price(text, scale if term.unit is Unit.PRICE else scale.steps)
+        case Unit.QUANTITY | Unit.CASH:
+            return to_integer(text, CASH_DECIMALS if term.unit is Unit.CASH else qty_decimals)
+        case Unit.CHOICE:
+            return number_of(term.choices, text, term.option)
+        case Unit.COUNT if not _COUNT.fullmatch(text):
+            raise StatementFault(f"{text!r} is not a valid {term.name}; expected a number")
+    return int(text) if term.unit is Unit.COUNT else text

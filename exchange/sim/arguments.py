@@ -7,8 +7,9 @@ from collections.abc import Callable, Iterable
 from datetime import timedelta
 from decimal import Decimal
 from enum import IntEnum, IntFlag
+from inspect import Parameter, signature
 from numbers import Integral
-from typing import Any
+from typing import Any, TypeVar
 
 from exchange.model.enums import OrderFlag, Side, TimeInForce
 from exchange.model.notation.decimals import (
@@ -17,10 +18,12 @@ from exchange.model.notation.decimals import (
 )
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.notation.spelling import choose, suggestion
+from exchange.model.orders.term_table import FIRST_FLAGS
 from exchange.model.units import CASH_DECIMALS, CL_ORD_ID_MAX, NS_PER_S
 
 Number = int | float | str | Decimal
 Duration = int | str | timedelta
+F = TypeVar("F", bound=Callable[..., Any])
 
 MEMO_MAX = 65_536
 _DURATION = re.compile(r"\+?\s*([0-9.]+)\s*(ns|us|ms|s|m|min|h|d)")
@@ -95,7 +98,7 @@ def flag_bits(kind: type[IntFlag], value: Any) -> int:
     """Flags given as bits, a list of names, or names separated by spaces, commas or bars."""
     names = re.findall(r"[^\s,|]+", value) if isinstance(value, str) else value
     if isinstance(names, int) or not isinstance(names, Iterable):
-        return unsigned("flags", value, 16)
+        return unsigned("flags", value, max(16, sum(kind).bit_length()))
     return sum({word("flags", kind, one) for one in names})
 
 
@@ -130,6 +133,28 @@ def check_names(what: str, given: Iterable[str], known: Iterable[str]) -> None:
             raise ValueError(f"{name}: no such {what}{hint}")
 
 
+def keywords(options: type) -> Callable[[F], F]:
+    """Show a TypedDict's keys as parameters in `help` and notebooks, at no cost to a call."""
+
+    def decorate(method: F) -> F:
+        shown = signature(method)
+        own = list(shown.parameters.values())[:-1]
+        more = (Parameter(k, Parameter.KEYWORD_ONLY, default=None) for k in options.__annotations__)
+        vars(method)["__signature__"] = shown.replace(parameters=[*own, *more])
+        return method
+
+    return decorate
+
+
+def _first_flags(value: Any) -> int:
+    """The native calls and `submit_many` build orders without terms."""
+    flags: int = ALL_FLAGS(value)
+    if flags > FIRST_FLAGS:
+        raise ValueError(f"flags: only `submit` takes {OrderFlag(flags & ~FIRST_FLAGS).name}")
+    return flags
+
+
 SIDES = Memo(lambda value: word("side", Side, value))
 TIFS = Memo(lambda value: word("tif", TimeInForce, value))
-FLAGS = Memo(lambda value: flag_bits(OrderFlag, value))
+ALL_FLAGS = Memo(lambda value: flag_bits(OrderFlag, value))
+FLAGS = Memo(_first_flags)

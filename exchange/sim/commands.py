@@ -20,6 +20,7 @@ from exchange.model.market.instrument import (
 from exchange.model.money.risk import DISPLAY_DECIMALS, AccountFlag, AccountLimits, AccountType
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.term_table import NAMED_TERMS, TERMS, Term, Unit
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import QTY_DECIMALS_MAX
 from exchange.model.versions.rules_version import NEWEST_RULES
@@ -49,25 +50,37 @@ def _unsigned(bits: int) -> Convert:
     return lambda name, value, _: a.unsigned(name, value, bits)
 
 
-_CHANGEABLE: dict[str, Convert] = {
-    "stop_price": _price,
-    "peg_limit": _price,
-    "peg_offset": _step,
-    "trail": _step,
-    "trail_bp": _unsigned(32),
-    "display_qty": _qty,
-}
-_TERMS: dict[str, Convert] = {
+def _term(term: Term) -> Convert:
+    by_unit: dict[Unit, Convert] = {
+        Unit.PRICE: _price,
+        Unit.OFFSET: _step,
+        Unit.TRAIL: _step,
+        Unit.QUANTITY: _qty,
+        Unit.CASH: lambda name, value, _: a.money(name, value),
+        Unit.COUNT: _unsigned(32),
+        Unit.CHOICE: _word(term.choices),
+        Unit.ID: lambda name, value, _: a.client_id(name, value),
+    }
+
+    def convert(name: str, value: Any, units: Units) -> Any:
+        found = by_unit[term.unit](name, value, units)
+        if term.most and found > term.most:
+            most = term.shown(term.most, units.scale, units.qty_decimals)
+            raise ValueError(f"{name}: {value} is above {most}")
+        return found
+
+    return convert
+
+
+_CHANGEABLE = {t.sim: _term(t) for t in NAMED_TERMS if t.replace} | {"trail_bp": _unsigned(32)}
+_TERMS = {
     **_CHANGEABLE,
-    "min_qty": _qty,
-    "peg": _word(enums.PegType),
+    **{term.sim: _term(term) for term in NAMED_TERMS},
     "stp": _word(enums.StpMode),
     "order_type": _word(OrdType),
-    "stp_group": _unsigned(32),
     "expire_ns": _unsigned(63),
-    "cash_qty": lambda name, value, _: a.money(name, value),
-    **dict.fromkeys(("oco", "parent"), lambda name, value, _: a.client_id(name, value)),
 }
+_MODEL_NAMES = {term.sim: term.name for term in TERMS}
 _INSTRUMENT: dict[str, Convert] = {
     "reference_price": _price,
     "min_order_qty": _qty,
@@ -120,14 +133,13 @@ def new_order(
         ord_type=terms.pop("order_type", 0) or _implied_type(terms, has_price=price is not None),
         time_in_force=time_in_force,
         stp=terms.pop("stp", 0),
-        flags=a.FLAGS(flags or 0) | units.order_flags,
+        flags=a.ALL_FLAGS(flags or 0) | units.order_flags,
         order_qty=0 if not qty and terms.get("cash_qty") else units.qty(qty),
         price=0 if price is None else units.price(price),
         expire_ts_ns=expire_ns,
         cl_ord_id="" if cl_ord_id is None else a.client_id("cl_ord_id", cl_ord_id),
     )
-    links = {f"{name}_cl_ord_id": terms.pop(name, "") for name in ("oco", "parent")}
-    return order, OrderTerms(**terms, **links)
+    return order, OrderTerms(**{_MODEL_NAMES[name]: value for name, value in terms.items()})
 
 
 def _implied_type(terms: Mapping[str, Any], *, has_price: bool) -> OrdType:
@@ -148,8 +160,9 @@ def changed_terms(units: Units, given: Mapping[str, Any], current: OrderTerms) -
         raise ValueError(f"{other}: a replace cannot switch between trail and trail_bp")
     if "trail_bp" in terms:
         terms["trail"] = terms.pop("trail_bp")
-    is_scaled, has_offset = int(bool(units.order_flags)), int("peg_offset" in terms)
-    return ChangedTerms(**terms, peg_offset_given=has_offset, price_scaled=is_scaled)
+    offsets = (t.name for t in NAMED_TERMS if t.unit is Unit.OFFSET and t.name in terms)
+    terms |= {f"{name}_given": 1 for name in offsets}
+    return ChangedTerms(**terms, price_scaled=int(bool(units.order_flags)))
 
 
 def scales(tick: a.Number, lot: a.Number, fields: dict[str, Any]) -> tuple[PriceScale, int]:

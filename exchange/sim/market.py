@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, Unpack
 
 from msgspec import structs
 
@@ -20,6 +20,7 @@ from exchange.scenario.venue import START_NS
 from exchange.sim import arguments as a
 from exchange.sim import commands, native
 from exchange.sim.directory import units_of
+from exchange.sim.generated import AllTerms, Changeable
 from exchange.sim.log import OPERATOR, Log
 from exchange.sim.perpetuals import Perpetuals
 from exchange.sim.results import CASH, Book, Level, Order, Quantity, QueuedOrder, Result, order_of
@@ -27,6 +28,21 @@ from exchange.sim.risk import RiskControls
 
 if TYPE_CHECKING:
     from exchange.sim.bulk import BulkResult
+
+
+class SubmitOptions(AllTerms, total=False):
+    """The keyword arguments of `Market.submit`."""
+
+    account: str
+    order_type: str | int | None
+    expire_ns: int | None
+    stp: str | int | None
+
+
+class ReplaceOptions(Changeable, total=False):
+    """The keyword arguments of `Market.replace`."""
+
+    cl_ord_id: str | None
 
 
 class Market(RiskControls, Perpetuals):
@@ -53,6 +69,7 @@ class Market(RiskControls, Perpetuals):
 
     # Orders
 
+    @a.keywords(SubmitOptions)
     def submit(  # noqa: PLR0917 - an order reads best in its usual word order
         self,
         member: str,
@@ -63,13 +80,9 @@ class Market(RiskControls, Perpetuals):
         tif: str | int = "day",
         flags: str | int | None = None,
         cl_ord_id: str | None = None,
-        **terms: Any,
+        **terms: Unpack[SubmitOptions],
     ) -> Result:
-        """Enter an order; without a price it is a market order.
-
-        `terms` are account, order_type, stop_price, trail, trail_bp, peg, peg_offset, peg_limit,
-        display_qty, min_qty, cash_qty, expire_ns, stp, stp_group, oco and parent.
-        """
+        """Enter an order; without a price it is a market order."""
         log = self._log
         if not terms:
             result = log.submit(member, symbol, side, qty, price, tif, flags, cl_ord_id)
@@ -79,7 +92,7 @@ class Market(RiskControls, Perpetuals):
         order, extra = commands.new_order(log.directory.listing(symbol), basics, terms)
         member_id, account_id = log.ids_of(member, account)
         order = structs.replace(order, member_id=member_id, account_id=account_id)
-        return self.apply(order if extra == NO_TERMS else c.NewOrderWithTerms(order, extra))
+        return self.apply(c.with_terms(order, extra))
 
     def cancel(self, member: str, order: int | str) -> Result:
         """Cancel an order, given by order id or client order id."""
@@ -89,13 +102,14 @@ class Market(RiskControls, Perpetuals):
         member_id, order_id, name, _ = self._target(member, order)
         return self.apply(c.CancelOrder(member_id, order_id, "", name))
 
+    @a.keywords(ReplaceOptions)
     def replace(
         self,
         member: str,
         order: int | str,
         qty: a.Number | None = None,
         price: a.Number | None = None,
-        **terms: Any,
+        **terms: Unpack[ReplaceOptions],
     ) -> Result:
         """Change an order's total quantity, price or terms. It keeps its order id."""
         result = None if terms else self._log.replace(member, order, qty, price)

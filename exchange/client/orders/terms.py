@@ -3,53 +3,35 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Any
 
 from exchange.api.v1.common_pb2 import ChangedTerms, OrderTerms
 from exchange.client.api_number import number
 from exchange.client.decimals import Number, amount_text, price_units, quantity_units
-from exchange.model.enums import PegType, TrailUnit
+from exchange.client.orders.generated import TermFields
+from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
+from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
 
 BASIS_POINTS = "bp"
 
 
 @dataclass(frozen=True)
-class Terms:
-    """Optional order terms beyond price and quantity (RULEBOOK R3.1, R3.3); None = not set.
+class Terms(TermFields):
+    """Optional order terms beyond price and quantity; `TermFields` describes them."""
 
-    Attributes:
-        stop: stop price.
-        trail: distance of a trailing stop: a price, or basis points as "50bp".
-        peg: what a PEGGED order follows: "primary", "market", "midpoint".
-        offset: signed, added to what the peg follows.
-        cap: worst price of the peg.
-        display: tranche of an iceberg.
-        min_qty: an IOC order executes at least this much at once, or nothing.
-        stp_group: narrows self-trade prevention to the orders of the same group; 0 = none.
-        oco: cl_ord_id of the live order that this one is linked to.
-        cash_qty: a market order with quantity 0 trades this amount of the currency.
-        parent: cl_ord_id of the entry that this order is a bracket exit of.
-    """
-
-    stop: Number | None = None
-    trail: Number | None = None
-    peg: PegType | str | int | None = None
-    offset: Number | None = None
-    cap: Number | None = None
-    display: Number | None = None
-    min_qty: Number | None = None
-    stp_group: int = 0
-    oco: str = ""
-    cash_qty: Number | None = None
-    parent: str = ""
+    def numbers(self, *units: Unit) -> list[Number]:
+        """The terms of these units that are given."""
+        found = (getattr(self, term.option) for term in NAMED_TERMS if term.unit in units)
+        return [one for one in found if one is not None]
 
     def prices(self) -> list[Number]:
         """The prices and price differences that are given."""
-        return [x for x in (self.stop, self.trail, self.offset, self.cap) if x is not None]
+        return self.numbers(Unit.PRICE, Unit.TRAIL, Unit.OFFSET)
 
     def quantities(self) -> list[Number]:
         """The quantities that are given."""
-        return [qty for qty in (self.display, self.min_qty) if qty]
+        return [qty for qty in self.numbers(Unit.QUANTITY) if qty]
 
     def needs_scale(self) -> bool:
         """Whether a quantity is decimal, so that the instrument's decimals must be known."""
@@ -57,56 +39,52 @@ class Terms:
 
     def order_terms(self, qty_decimals: int = 0, scale: PriceScale = DEFAULT_SCALE) -> OrderTerms:
         """Build a new order's terms. Raises TypeError for a float, ValueError for a bad value."""
-        trail, unit = _trail(self.trail, scale.steps)
-        return OrderTerms(
-            stop_price=_price(self.stop, scale),
-            trail=trail,
-            trail_unit=number(TrailUnit, unit),
-            peg=number(PegType, self.peg),
-            peg_offset=_price(self.offset, scale.steps),
-            peg_limit=_price(self.cap, scale),
-            display_qty=_qty(self.display, qty_decimals),
-            min_qty=_qty(self.min_qty, qty_decimals),
-            stp_group=self.stp_group,
-            oco_cl_ord_id=self.oco,
-            cash_qty="" if self.cash_qty is None else amount_text(self.cash_qty),
-            parent_cl_ord_id=self.parent,
-        )
+        message = OrderTerms(**self._in_api_units(qty_decimals, scale))
+        if self.trail is not None:
+            unit = TrailUnit.BASIS_POINTS if _is_in_points(self.trail) else TrailUnit.PRICE
+            message.trail_unit = number(TrailUnit, unit)
+        return message
 
     def changed_terms(
         self, qty_decimals: int = 0, scale: PriceScale = DEFAULT_SCALE
     ) -> ChangedTerms:
-        """Build a replace's terms: stop, trail (in the order's unit), offset, cap and display.
+        """Build a replace's terms. A trail keeps the order's unit.
 
         Raises:
             TypeError, ValueError: as `order_terms`; also for terms that no replace changes.
         """
-        if (
-            self.peg is not None
-            or self.min_qty is not None
-            or any((self.stp_group, self.oco, self.parent, self.cash_qty))
-        ):
-            raise ValueError("a replace changes only stop, trail, offset, cap and display")
-        return ChangedTerms(
-            stop_price=_price(self.stop, scale),
-            trail=_trail(self.trail, scale.steps)[0],
-            peg_offset=None if self.offset is None else _price(self.offset, scale.steps),
-            peg_limit=_price(self.cap, scale),
-            display_qty=_qty(self.display, qty_decimals),
-        )
+        changeable = {term.name: term.option for term in NAMED_TERMS if term.replace}
+        given = self._in_api_units(qty_decimals, scale)
+        if given.keys() - changeable:
+            *first, last = changeable.values()
+            raise ValueError(f"a replace changes only {', '.join(first)} and {last}")
+        return ChangedTerms(**given)
+
+    def _in_api_units(self, qty_decimals: int, scale: PriceScale) -> dict[str, Any]:
+        return {
+            term.name: _api_value(term, value, qty_decimals, scale)
+            for term in NAMED_TERMS
+            if (value := getattr(self, term.option)) not in (None, getattr(Terms, term.option))
+        }
 
 
-def _price(value: Number | None, scale: PriceScale) -> int:
-    return 0 if value is None else price_units(value, scale)
+Terms.__doc__ = TermFields.__doc__
 
 
-def _qty(value: Number | None, qty_decimals: int) -> int:
-    return 0 if value is None else quantity_units(value, qty_decimals)
+def _is_in_points(trail: Number) -> bool:
+    return isinstance(trail, str) and trail.endswith(BASIS_POINTS)
 
 
-def _trail(value: Number | None, scale: PriceScale) -> tuple[int, TrailUnit | None]:
-    if value is None:
-        return 0, None
-    if isinstance(value, str) and value.endswith(BASIS_POINTS):
-        return quantity_units(value.removesuffix(BASIS_POINTS), 0), TrailUnit.BASIS_POINTS
-    return price_units(value, scale), TrailUnit.PRICE
+def _api_value(term: Term, value: Any, qty_decimals: int, scale: PriceScale) -> Any:
+    match term.unit:
+        case Unit.TRAIL if _is_in_points(value):
+            value = quantity_units(value.removesuffix(BASIS_POINTS), 0)
+        case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
+            value = price_units(value, scale if term.unit is Unit.PRICE else scale.steps)
+        case Unit.QUANTITY:
+            value = quantity_units(value, qty_decimals)
+        case Unit.CASH:
+            value = amount_text(value)
+        case Unit.CHOICE:
+            value = number(term.choices, value)
+    return value

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Any
 
 from exchange.engine.native import view_rows
@@ -26,14 +27,13 @@ from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
 from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
+from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
 from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_8,
-    RULES_9,
-    RULES_10,
     rules_needed,
 )
 from exchange.model.wire.records import COMMANDS, EVENTS
@@ -97,9 +97,8 @@ _CONSTANTS = {
     "kDarkTrade": DARK_TRADE,
     "kFirstOfBuy": FIRST_OF_BUY,
     "kFirstOfSell": FIRST_OF_SELL,
-    "kRules8": RULES_8,
-    "kRules9": RULES_9,
-    "kRules10": RULES_10,
+    **{f"kRules{version}": version for version in range(RULES_8, NEWEST_RULES + 1)},
+    "kMoreFlags": MORE_FLAGS,
     "kNewestRules": NEWEST_RULES,
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
@@ -167,6 +166,8 @@ def generate() -> str:
     done: dict[str, None] = {}
     for layout in _layouts():
         _record(layout, parts, done)
+    ids = ", ".join(f"&OrderTerms::{term.name}" for term in TERMS if term.unit is Unit.ID)
+    parts.append(f"inline constexpr std::string_view OrderTerms::*kIdTerms[] = {{{ids}}};")
     for kind, layout in sorted(EVENTS.items()):
         name = layout.record.__name__
         parts.append(f"constexpr uint8_t kind_of(const {name}*) {{ return {kind}; }}")
@@ -209,8 +210,10 @@ def _enum(kind: type[enum.IntEnum | enum.IntFlag]) -> str:
 
 
 def _record(layout: Layout[Any], parts: list[str], done: dict[str, None]) -> None:
-    extension = layout.extension
-    for nested in (*layout.nested, *(extension.nested if extension else ())):
+    groups = [layout]  # and its extensions
+    while groups[-1].extension:
+        groups.append(groups[-1].extension)
+    for nested in (nested for group in groups for nested in group.nested):
         _record(nested, parts, done)
     name = layout.record.__name__
     if name in done:
@@ -218,28 +221,35 @@ def _record(layout: Layout[Any], parts: list[str], done: dict[str, None]) -> Non
     done[name] = None
     parts.append(f"struct {name} {{")
     parts.extend(f"  {kind} {field}{{}};" for kind, field in _members(layout))
-    if extension:
-        parts.extend(_added_members(extension, layout.defaults, "is_extended"))
+    for level, (before, group) in enumerate(pairwise(groups), 1):
+        later = f" || is_extended{_nth(level + 1)}()" if group.extension else ""
+        parts.extend(_added_members(group, before.defaults, f"is_extended{_nth(level)}", later))
     if layout.inner:
         parts.extend(_added_members(layout.inner, layout.inner_defaults, "has_inner"))
     parts.append(f"  bool operator==(const {name}&) const = default;")
     parts.append("};\n")
-    if extension:
-        parts.extend((_put(extension, "put_extension"), _get(extension, "get_extension")))
     if layout.inner:
         parts.extend((_put(layout.inner, "put_inner"), _get(layout.inner, "get_inner")))
-    parts.extend((_put(layout, "put"), _get(layout, "get")))
+    for level, group in reversed(list(enumerate(groups))):
+        which = f"_extension{level}" if level else ""
+        parts.extend((_put(group, f"put{which}", level + 1), _get(group, f"get{which}", level + 1)))
 
 
-def _added_members(extension: Layout[Any], defaults: tuple[Any, ...], test: str) -> Iterator[str]:
+def _nth(level: int) -> str:
+    return str(level) if level > 1 else ""
+
+
+def _added_members(
+    extension: Layout[Any], defaults: tuple[Any, ...], test: str, later: str = ""
+) -> Iterator[str]:
     differences = []
-    for (kind, field), default in zip(_members(extension), defaults, strict=True):
+    for (kind, field), default in zip(_members(extension), defaults, strict=False):
         value = default if isinstance(default, int) and default else ""
         yield f"  {kind} {field}{{{value}}};"
         is_sized = isinstance(default, str | tuple)
         differences.append(f"!{field}.empty()" if is_sized else f"{field} != {kind}{{{value}}}")
     differs = " || ".join(differences).replace(" != Int256{}", "")
-    yield f"  [[gnu::always_inline]] bool {test}() const {{ return {differs}; }}"
+    yield f"  [[gnu::always_inline]] bool {test}() const {{ return {differs}{later}; }}"
 
 
 def _first_string(layout: Layout[Any]) -> str:
@@ -281,7 +291,7 @@ def _nested_in_class_order(layout: Layout[Any]) -> list[str]:
     return [named[field] for field, kind in layout.pairs if kind in ("record", "list")]
 
 
-def _put(layout: Layout[Any], function: str) -> str:
+def _put(layout: Layout[Any], function: str, next_level: int = 0) -> str:
     name = layout.record.__name__
     lines = [f"[[gnu::always_inline]] inline void {function}(Pen& out, const {name}& r) {{"]
     for field, kind in _byte_order(layout):
@@ -299,14 +309,14 @@ def _put(layout: Layout[Any], function: str) -> str:
         else:
             lines.append(f"  out.str(r.{_member(field)});")
     if layout.extension:
-        lines.append("  if (!r.is_extended()) [[likely]] return;")
+        lines.append(f"  if (!r.is_extended{_nth(next_level)}()) [[likely]] return;")
         lines.append("  out.u8(kExtensionMark);")
-        lines.append("  put_extension(out, r);")
+        lines.append(f"  put_extension{next_level}(out, r);")
     lines.append("}")
     return "\n".join(lines)
 
 
-def _get(layout: Layout[Any], function: str) -> str:
+def _get(layout: Layout[Any], function: str, next_level: int = 0) -> str:
     name = layout.record.__name__
     order = _byte_order(layout)
     size = layout.fixed_size
@@ -325,7 +335,7 @@ def _get(layout: Layout[Any], function: str) -> str:
     for field, kind in order:
         if field == _first_string(layout):
             empty = f'in.empty_extension("{name}")'
-            lines.append("  if (in.inner_extension()) [[unlikely]]")
+            lines.append("  if (in.extension(kRules10)) [[unlikely]]")
             lines.append(f"    if (!get_inner(in, r) || !(r.has_inner() || {empty})) return false;")
         if kind == "record":
             next(nested)
@@ -347,9 +357,9 @@ def _get(layout: Layout[Any], function: str) -> str:
             arguments = f'r.{_member(field)}, {STRING_MAX[kind]}, {ascii_only}, "{field}"'
             lines.append(f"  if (!in.{read}({arguments})) return false;")
     if layout.extension:
-        lines.append("  if (in.extension()) [[unlikely]]")
-        empty = f'in.empty_extension("{name}")'
-        lines.append(f"    return get_extension(in, r) && (r.is_extended() || {empty});")
+        lines.append(f"  if (in.extension(kRules{layout.since})) [[unlikely]]")
+        is_set = f'(r.is_extended{_nth(next_level)}() || in.empty_extension("{name}"))'
+        lines.append(f"    return get_extension{next_level}(in, r) && {is_set};")
     lines.append("  return true;")
     lines.append("}\n")
     return "\n".join(lines)
@@ -362,8 +372,8 @@ def _commands() -> str:
         "template <class Visit>",
         "[[gnu::always_inline]]",
         "inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,",
-        "                         [[maybe_unused]] uint32_t rules_version = kNewestRules) {",
-        "  in.inner = rules_version >= kRules10;",
+        "                         uint32_t rules_version = kNewestRules) {",
+        "  in.rules_version = rules_version;",
         "  if (version == 1) switch (kind) {",
     ]
     for kind, layout in sorted(COMMANDS.items()):
@@ -371,8 +381,6 @@ def _commands() -> str:
         lines.append(f"    case {kind}: {{")
         if rules_needed(kind) > RULES_8:
             lines.append(f"      if (rules_version < {rules_needed(kind)}) break;")
-        if layout.extended_since:
-            lines.append(f"      in.extended = rules_version >= kRules{layout.extended_since};")
         lines.append(f"      {name} command;")
         lines.append(f'      if (!get(in, command) || !in.at_end("{name}")) return false;')
         lines.append("      visit(command);")

@@ -13,10 +13,10 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
 from exchange.model.market.runaway import RunawayLimits
 from exchange.model.money.margin import MarginTerms, MarkChanged
-from exchange.model.orders.terms import OrderTerms
+from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
 from exchange.model.wire import margin_records as m
 from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
-from exchange.model.wire.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
+from exchange.model.wire.records import INSTRUMENT, ORDER_STATE
 
 
 class ForesightRow(msgspec.Struct, frozen=True, gc=False):

@@ -1,7 +1,7 @@
 """Rules versions: which meaning the entries of a log have, and the command that changes it.
 
-Every difference between versions is a comparison with `RULES_9` or `RULES_10` (`kRules9` and
-`kRules10` in C++), or follows from a command that older versions do not know.
+Every difference between versions is a comparison with a constant such as `RULES_10` (`kRules10` in
+C++), or follows from a command or field that older versions do not know.
 
 A node's log opens with `EpochStarted` and runs under `RULES_8` until an `ActivateRules` record; a
 new market has that record in its first entry. Any other log (scenarios, the engine as a library)
@@ -19,7 +19,9 @@ RULES_8: Final = 8
 RULES_9: Final = 9
 """The rules of release 0.2.0."""
 RULES_10: Final = 10
-NEWEST_RULES: Final = RULES_10
+"""The rules of release 0.3.0."""
+RULES_11: Final = 11
+NEWEST_RULES: Final = RULES_11
 
 FIRST_KIND_OF_RULES_9: Final = 91
 """Command kinds from this number on are unknown under version 8."""

@@ -150,10 +150,7 @@ def decode_command(record: CommandRecord, rules_version: int = NEWEST_RULES) -> 
     layout = COMMANDS.get(record.kind) if rules_needed(record.kind) <= rules_version else None
     if layout is None or record.version != RECORD_VERSION:
         raise CodecError(f"unknown command kind {record.kind} version {record.version}")
-    extended = rules_version >= _EXTENDED_SINCE[record.kind]
-    command: Command = layout.decode(
-        record.content, extended=extended, inner=rules_version >= RULES_10
-    )
+    command: Command = layout.decode(record.content, rules=rules_version)
     return command
 
 
@@ -210,10 +207,12 @@ def extended_kinds(body: bytes, rules_version: int) -> dict[int, int]:
         if at is not None and start + at < end and body[start + at] == EXTENSION_MARK[0]:
             found[kind] = RULES_10
         elif _EXTENDED_SINCE.get(kind, 0) > rules_version:
-            try:
-                COMMANDS[kind].decode(body, start, end, extended=False)
-            except CodecError:
-                found[kind] = _EXTENDED_SINCE[kind]
+            for version in range(rules_version, _EXTENDED_SINCE[kind]):
+                try:
+                    COMMANDS[kind].decode(body, start, end, version)
+                    break
+                except CodecError:
+                    found[kind] = max(version + 1, found.get(kind, 0))
     return found
 
 

@@ -41,12 +41,17 @@ from exchange.model.orders.quote_protection import (
     QuoteProtectionChanged,
     SetQuoteProtection,
 )
-from exchange.model.orders.terms import ChangedTerms, OrderTerms
+from exchange.model.orders.terms import CHANGED_TERMS, ORDER_TERMS
 from exchange.model.orders.trade_record import TRADE_ROW
 from exchange.model.store import histories
 from exchange.model.store import shard_transfer as st
 from exchange.model.store.record_store import DeleteRecord, PutRecord, RecordChanged, StoredRecord
-from exchange.model.versions.rules_version import RULES_10, ActivateRules, RulesActivated
+from exchange.model.versions.rules_version import (
+    NEWEST_RULES,
+    RULES_10,
+    ActivateRules,
+    RulesActivated,
+)
 from exchange.model.wire.margin_records import MARGIN_COMMANDS, MARGIN_EVENTS
 from exchange.model.wire.perpetual_records import PERPETUAL_COMMANDS, PERPETUAL_EVENTS
 from exchange.model.wire.risk_records import RISK_COMMANDS, RISK_EVENTS
@@ -88,17 +93,6 @@ DARK_RULES = Layout(
     d.DarkRules,
     "instrument_id u32, is_open u8, is_continuous u8, shows_side u8, min_block_qty i64,"
     "cross_interval_ns u64",
-)
-ORDER_TERMS = Layout(
-    OrderTerms,
-    "stop_price i64, trail i64, trail_unit u8, peg u8, peg_offset i64, peg_limit i64,"
-    "display_qty i64, min_qty i64, stp_group u32, oco_cl_ord_id id"
-    "| cash_qty u128, parent_cl_ord_id id",
-)
-CHANGED_TERMS = Layout(
-    ChangedTerms,
-    "stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64,"
-    "display_qty i64 | price_scaled u8",
 )
 
 _WRITE = "namespace name, key text, value blob, request_id id, operator name"
@@ -263,18 +257,12 @@ class _RulesChanged(Layout[ae.TradingRulesChanged]):
     """Events of before engine version 6 stay in the index; they end before `min_closing_qty`."""
 
     def decode(
-        self,
-        data: bytes,
-        start: int = 0,
-        end: int | None = None,
-        *,
-        extended: bool = True,
-        inner: bool = True,
+        self, data: bytes, start: int = 0, end: int | None = None, rules: int = NEWEST_RULES
     ) -> ae.TradingRulesChanged:
         content = data[start:end]
         if len(content) == TRADING_RULES.fixed_size - _CLOSING_QTY_BYTES:
             content += bytes(_CLOSING_QTY_BYTES)
-        return super().decode(content, extended=extended, inner=inner)
+        return super().decode(content, rules=rules)
 
 
 EVENTS: dict[int, Layout[Any]] = {

@@ -20,20 +20,20 @@ from exchange.model.command import (
     NewOrderWithTerms,
     ReplaceOrder,
     ReplaceOrderWithTerms,
+    with_terms,
 )
 from exchange.model.enums import (
     BookKind,
     OrderFlag,
     OrdType,
-    PegType,
     Side,
     StpMode,
     TimeInForce,
-    TrailUnit,
 )
 from exchange.model.market.dark import is_dark
 from exchange.model.orders.identity import is_session_scope
-from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
+from exchange.model.orders.term_table import ALL_TERMS, Term, Unit
+from exchange.model.orders.terms import NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound
 from exchange.rpc.translate.unknown_id import UnknownId, unknown_id
@@ -41,13 +41,13 @@ from exchange.rpc.translate.unknown_id import UnknownId, unknown_id
 NewEntry = NewOrder | NewOrderWithTerms
 ReplaceEntry = ReplaceOrder | ReplaceOrderWithTerms
 OrderEntry = NewEntry | CancelOrder | ReplaceEntry | MassCancel
+_TERMS = {term.name: term for term in ALL_TERMS}
 
 
 def new_order(message: pb.NewOrder, member_id: int, directory: Directory) -> NewEntry:
     """NewOrder into its command; ClientFault INVALID_FIELD names the first field at fault."""
     plain = _plain_order(message, member_id, directory)
-    terms = _order_terms(message.terms)
-    return plain if terms == NO_TERMS else NewOrderWithTerms(plain, terms)
+    return with_terms(plain, OrderTerms(**_terms(message.terms)))
 
 
 def _plain_order(message: pb.NewOrder, member_id: int, directory: Directory) -> NewOrder:
@@ -106,7 +106,7 @@ def cancel_order(message: pb.CancelOrder, member_id: int, directory: Directory) 
 def replace_order(message: pb.ReplaceOrder, member_id: int, directory: Directory) -> ReplaceEntry:
     """ReplaceOrder into its command; one of order_id and orig_cl_ord_id must name the order."""
     _check_names_an_order(message)
-    terms = _changed_terms(message.terms)
+    terms = ChangedTerms(**_terms(message.terms))
     plain = ReplaceOrder(
         member_id=member_id,
         order_id=message.order_id,
@@ -182,30 +182,23 @@ def _check_names_an_order(message: pb.CancelOrder | pb.ReplaceOrder) -> None:
         raise invalid("orig_cl_ord_id", "order_id or orig_cl_ord_id must name the order")
 
 
-def _order_terms(message: common_pb2.OrderTerms) -> OrderTerms:
-    return OrderTerms(
-        stop_price=check.not_negative(message.stop_price, "terms.stop_price"),
-        trail=check.not_negative(message.trail, "terms.trail"),
-        trail_unit=check.optional_enum_number(message.trail_unit, TrailUnit, "terms.trail_unit"),
-        peg=check.optional_enum_number(message.peg, PegType, "terms.peg"),
-        peg_offset=message.peg_offset,
-        peg_limit=check.not_negative(message.peg_limit, "terms.peg_limit"),
-        display_qty=check.not_negative(message.display_qty, "terms.display_qty"),
-        min_qty=check.not_negative(message.min_qty, "terms.min_qty"),
-        stp_group=message.stp_group,
-        oco_cl_ord_id=check.identifier(message.oco_cl_ord_id, "terms.oco_cl_ord_id"),
-        cash_qty=cash_bound(message.cash_qty, "terms.cash_qty"),
-        parent_cl_ord_id=check.identifier(message.parent_cl_ord_id, "terms.parent_cl_ord_id"),
-    )
+def _terms(message: common_pb2.OrderTerms | common_pb2.ChangedTerms) -> dict[str, Any]:
+    given = {}
+    for field, value in message.ListFields():
+        given[field.name] = _checked(_TERMS[field.name], value, f"terms.{field.name}")
+        if field.has_presence:
+            given[f"{field.name}_given"] = 1
+    return given
 
 
-def _changed_terms(message: common_pb2.ChangedTerms) -> ChangedTerms:
-    return ChangedTerms(
-        stop_price=check.not_negative(message.stop_price, "terms.stop_price"),
-        trail=check.not_negative(message.trail, "terms.trail"),
-        peg_offset_given=int(message.HasField("peg_offset")),
-        price_scaled=int(message.price_scaled),
-        peg_offset=message.peg_offset,
-        peg_limit=check.not_negative(message.peg_limit, "terms.peg_limit"),
-        display_qty=check.not_negative(message.display_qty, "terms.display_qty"),
-    )
+def _checked(term: Term, value: Any, field: str) -> int | str:
+    match term.unit:
+        case Unit.ID:
+            return check.identifier(value, field)
+        case Unit.CHOICE:
+            return check.enum_number(value, term.choices, field)
+        case Unit.CASH:
+            value = cash_bound(value, field)
+        case Unit.PRICE | Unit.TRAIL | Unit.QUANTITY:
+            check.not_negative(value, field)
+    return check.at_most(int(value), term.most or value, field)

@@ -31,6 +31,7 @@ from exchange.model.event import (
 )
 from exchange.model.market.dark import is_dark
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.orders.term_table import TERMS, Unit
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import TEXT, RejectReason
 from exchange.model.units import NS_PER_S
@@ -303,20 +304,11 @@ class Reporter:
 
 def terms_message(terms: OrderTerms) -> common_pb2.OrderTerms:
     """The terms of an order as the API shows them."""
-    return common_pb2.OrderTerms(
-        stop_price=terms.stop_price,
-        trail=terms.trail,
-        trail_unit=api_enum(terms.trail_unit),
-        peg=api_enum(terms.peg),
-        peg_offset=terms.peg_offset,
-        peg_limit=terms.peg_limit,
-        display_qty=terms.display_qty,
-        min_qty=terms.min_qty,
-        stp_group=terms.stp_group,
-        oco_cl_ord_id=terms.oco_cl_ord_id,
-        cash_qty=cash_text(terms.cash_qty) if terms.cash_qty else "",
-        parent_cl_ord_id=terms.parent_cl_ord_id,
-    )
+    message = common_pb2.OrderTerms()
+    for term in TERMS:
+        if value := getattr(terms, term.name):
+            setattr(message, term.name, cash_text(value) if term.unit is Unit.CASH else value)
+    return message
 
 
 def reject_text(reason: int) -> str:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from exchange.fix.tags import NAMES, named
+from exchange.fix.tags import NAMES, TERM_TAGS, named
 from exchange.fix.validation import HEADER, TRAILER, USER_DEFINED
 
 
@@ -23,14 +23,10 @@ INSTRUMENT = _tags(
 _PARTIES = _tags("76 109 439 447 448 452 453 523 526 802 803")
 _BASIC = _tags("1 11 15 18 37 38 40 41 44 54 55 59 60 111") | INSTRUMENT
 _STRATEGY = _tags("847 848 849 957 958 959 960")
-ORDER = (
-    _BASIC
-    | _PARTIES
-    | _tags(
-        "47 99 100 110 126 152 211 432 528 836 1084 1094 1100 1101 1102 1107 1109 1138 2362 2964",
-        "20001 20002 20003 20004",
-    )
+_INSTRUCTIONS = (
+    "47 100 126 211 432 528 836 1084 1094 1100 1101 1102 1107 1109 1138 2964 20001 20004"
 )
+ORDER = _BASIC.union(_PARTIES, _tags(_INSTRUCTIONS), TERM_TAGS)
 PARENT = "parent"
 APPLIED = {
     "D": ORDER,

@@ -16,10 +16,9 @@ import sqlalchemy as sa
 from exchange.model.enums import OrdStatus
 from exchange.model.orders.order_record import ORDER_STATE
 from exchange.model.orders.order_state import OrderState
-from exchange.model.orders.terms import OrderTerms
+from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import id_base, shard_number
-from exchange.model.wire.records import ORDER_TERMS
 from exchange.services.orders import names, runs
 from exchange.services.orders.blocks import HEAD, Blocks, document
 from exchange.services.orders.names import Name

@@ -7,12 +7,11 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from exchange.model import event as e
-from exchange.model.enums import OrderFlag, PegType, TrailUnit
+from exchange.model.enums import OrderFlag, TrailUnit
 from exchange.model.market.instrument import Instrument
-from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale, shown_price
+from exchange.model.orders.term_table import NAMED_TERMS
 from exchange.model.orders.terms import NO_TERMS, OrderTerms
-from exchange.model.units import CASH_DECIMALS
 from exchange.model.wire.records import EVENT_KIND
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.records import WORDS, algo_id
@@ -24,6 +23,13 @@ if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import Archive
 
 _INSTRUCTIONS = [(flag.value, flag.name) for flag in OrderFlag if flag != OrderFlag.PRICE_SCALED]
+_KEYS = {
+    "trail": "trailAmount",
+    "peg": "pegType",
+    "stp_group": "selfTradeGroup",
+    "oco_cl_ord_id": "linkedRoutedOrderID",
+    "parent_cl_ord_id": "parentRoutedOrderID",
+}
 
 
 def write(job: Job, archive: Archive) -> None:
@@ -31,7 +37,7 @@ def write(job: Job, archive: Archive) -> None:
     directory = job.directory
     for seq, ts_ns, event, order, terms in job.order_events(archive, *ORDER_EVENTS, *AMENDMENTS):
         listed = job.past.instrument_at(order.instrument_id, seq)
-        reason = getattr(event, "reason", 0)
+        reason, flags = getattr(event, "reason", 0), order.flags | terms.more_flags
         line = {
             "type": e.EventKind(EVENT_KIND[type(event)]).name,
             "sequenceNumber": seq,
@@ -53,7 +59,7 @@ def write(job: Job, archive: Archive) -> None:
             "leavesQty": shown_qty(listed, order.leaves_qty),
             "reason": WORDS["reason"].get(reason, reason),
             "expireTime": order.expire_ts_ns > 0 and show_moment(order.expire_ts_ns),
-            "handlingInstructions": [name for bit, name in _INSTRUCTIONS if order.flags & bit],
+            "handlingInstructions": [name for bit, name in _INSTRUCTIONS if flags & bit],
             "selfTradePrevention": WORDS["stp"].get(order.stp),
             "firstOrderID": order.first_order_id,
             "source": order.source,
@@ -70,18 +76,12 @@ def write(job: Job, archive: Archive) -> None:
 
 
 def _terms(listed: Instrument | None, terms: OrderTerms) -> dict[str, Any]:
-    step, is_bp = PriceScale.of(listed).steps.text, terms.trail_unit == TrailUnit.BASIS_POINTS
-    return {
-        "stopPrice": shown_price(listed, terms.stop_price),
-        "trailAmount": terms.trail and not is_bp and step(terms.trail),
-        "trailBasisPoints": is_bp and terms.trail,
-        "pegType": terms.peg and PegType(terms.peg).name,
-        "pegOffset": terms.peg_offset and step(terms.peg_offset),
-        "pegLimit": shown_price(listed, terms.peg_limit),
-        "displayQty": terms.display_qty and shown_qty(listed, terms.display_qty),
-        "minQty": terms.min_qty and shown_qty(listed, terms.min_qty),
-        "cashQty": terms.cash_qty and decimal_text(terms.cash_qty, CASH_DECIMALS),
-        "selfTradeGroup": terms.stp_group,
-        "linkedRoutedOrderID": terms.oco_cl_ord_id,
-        "parentRoutedOrderID": terms.parent_cl_ord_id,
+    scale, decimals = PriceScale.of(listed), listed.qty_decimals if listed else 0
+    fields = {
+        _KEYS.get(term.name) or term.camel: term.shown(value, scale, decimals)
+        for term in NAMED_TERMS
+        if (value := getattr(terms, term.name))
     }
+    if terms.trail_unit == TrailUnit.BASIS_POINTS:
+        fields |= {"trailAmount": "", "trailBasisPoints": terms.trail}
+    return fields

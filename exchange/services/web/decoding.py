@@ -34,6 +34,7 @@ Amount = Annotated[
 ]
 Name = Annotated[str, msgspec.Meta(max_length=64)]
 Id = Annotated[int, msgspec.Meta(ge=1, le=(1 << 63) - 1)]
+Count = Annotated[int, msgspec.Meta(ge=0, le=(1 << 31) - 1)]
 Limit = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 ClientId = Annotated[str, msgspec.Meta(pattern="^[ -~]{0,36}$", description="Idempotency key")]
 Shape = TypeVar("Shape", bound=msgspec.Struct)

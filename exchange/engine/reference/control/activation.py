@@ -29,7 +29,7 @@ def _convert(state: State, version: int) -> None:
     previous, state.rules_version = state.rules_version, version
     if previous < RULES_9:
         start_retiring(state)
-    if version >= RULES_10:
+    if previous < RULES_10 <= version:
         state.expect_former_keys()
         state.link_options()
         schedule_sweep(state)

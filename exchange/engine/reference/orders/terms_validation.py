@@ -1,9 +1,9 @@
 """R3: which order types, terms and instructions exist and go together, as tables.
 
 The checks of the validation between the plain fields and the fat finger (`validation.py`), in
-order: trail, stop, peg, display and minimum quantity, combination, OCO, reduce-only, the number of
-contingent orders (`contingent.py`; what never rests is none), dark book. Which pairs of features
-exclude each other is `EXCLUDED`.
+order: unknown flags, trail, stop, peg, display and minimum quantity, combination, OCO, reduce-only,
+the number of contingent orders (`contingent.py`; what never rests is none), dark book. Which pairs
+of features exclude each other is `EXCLUDED`.
 
 AT_THE_OPENING and AT_THE_CLOSE are "at-auction", MARKET_TO_LIMIT is "to-limit", STOP and
 TRAILING_STOP are "stop", their limit variants "stop-limit". "dark" is an order of the dark book. In
@@ -35,6 +35,7 @@ from exchange.model.enums import (
 from exchange.model.market.dark import is_dark
 from exchange.model.market.instrument import Instrument
 from exchange.model.orders.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
+from exchange.model.orders.term_table import MORE_FLAGS
 from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import PRICE_MAX
@@ -260,6 +261,7 @@ def _has_too_many(t: Ticket) -> bool:
 
 
 _TERMS_LADDER: tuple[tuple[Callable[[Ticket], bool], R], ...] = (
+    (lambda t: bool(t.terms.more_flags & ~MORE_FLAGS), R.INSTRUCTION_NOT_SUPPORTED),
     (_trail_is_missing, R.TRAIL_REQUIRED),
     (_trail_is_not_allowed, R.TRAIL_NOT_ALLOWED),
     (_stop_price_is_missing, R.STOP_PRICE_REQUIRED),

@@ -231,7 +231,7 @@ _SENDER_LADDER: tuple[tuple[Callable[[State, Sender], bool], R], ...] = (
 
 def _has_unknown_flags(state: State, _: Listing, order: NewOrder) -> bool:
     has_both_triggers = order.flags & TRIGGER_FLAGS == TRIGGER_FLAGS
-    return has_both_triggers or bool(order.flags & ~_FLAGS[state.rules_version])
+    return has_both_triggers or bool(order.flags & ~_FLAGS[min(state.rules_version, RULES_10)])
 
 
 def _has_unknown_type(state: State, _: Listing, order: NewOrder) -> bool:

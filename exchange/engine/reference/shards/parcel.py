@@ -27,7 +27,7 @@ from exchange.model.money.margin import MarginTerms
 from exchange.model.money.risk import FeeSchedule, Restriction
 from exchange.model.orders.order_state import OrderState
 from exchange.model.orders.quote_protection import QuoteProtection
-from exchange.model.orders.terms import NO_TERMS, OrderTerms
+from exchange.model.orders.terms import NO_TERMS, ORDER_TERMS, OrderTerms
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
 from exchange.model.wire import margin_records, records, risk_records
 
@@ -138,7 +138,7 @@ PARCEL_LAYOUTS: tuple[Layout[Any], ...] = (
         "entry_ts_ns u64, order record | shown_qty i64, linked_id u64, is_waiting u8,"
         "worst_price i64, cap_price i64, terms record",
         records.ORDER_STATE,
-        records.ORDER_TERMS,
+        ORDER_TERMS,
     ),
     rows.QUEUE_ROW,
     rows.TRIGGERED_ROW,
@@ -185,7 +185,7 @@ def unpack(data: bytes, rules_version: int = NEWEST_RULES) -> Parcel | None:
                 at = start + _LENGTH.unpack_from(data, at)[0]
                 if at > len(data):
                     return None
-                lists[-1].append(layout.decode(data, start, at))
+                lists[-1].append(layout.decode(data, start, at, max(rules_version, RULES_10)))
     except (struct.error, CodecError):
         return None
     return Parcel(*lists) if len(lists[0]) == 1 else None

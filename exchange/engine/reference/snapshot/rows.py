@@ -11,8 +11,8 @@ import msgspec
 from exchange.model.event import OrderState
 from exchange.model.layout import Layout
 from exchange.model.market.instrument import Instrument
-from exchange.model.orders.terms import OrderTerms
-from exchange.model.wire.records import INSTRUMENT, ORDER_STATE, ORDER_TERMS
+from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
+from exchange.model.wire.records import INSTRUMENT, ORDER_STATE
 
 
 class HeadRow(msgspec.Struct, frozen=True, gc=False):

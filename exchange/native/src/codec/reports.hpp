@@ -8,8 +8,8 @@
 #include <array>
 
 #include "batch_index.hpp"
+#include "messages.gen.hpp"
 #include "names.hpp"
-#include "wire.hpp"
 
 namespace lockstep::codec {
 
@@ -432,18 +432,15 @@ class ReportWriter {
 
   static void terms(wire::Pen& pen, const OrderTerms& t) {
     uint8_t* mark = pen.begin_message<33>();
-    pen.number<1>(t.stop_price);
-    pen.number<2>(t.trail);
-    pen.number<3>(uint64_t{t.trail_unit});
-    pen.number<4>(uint64_t{t.peg});
-    pen.number<5>(t.peg_offset);
-    pen.number<6>(t.peg_limit);
-    pen.number<7>(t.display_qty);
-    pen.number<8>(t.min_qty);
-    pen.number<9>(uint64_t{t.stp_group});
-    pen.text<10>(t.oco_cl_ord_id);
-    if (t.cash_qty) cash<11>(pen, t.cash_qty);
-    pen.text<12>(t.parent_cl_ord_id);
+    each_term(t, [&]<uint32_t field, class T>(const T& value) {
+      if constexpr (std::is_same_v<T, std::string_view>) {
+        pen.text<field>(value);
+      } else if constexpr (std::is_same_v<T, u128>) {
+        if (value) cash<field>(pen, value);
+      } else {
+        pen.number<field>(static_cast<uint64_t>(value));
+      }
+    });
     pen.end_message(mark);
   }
 

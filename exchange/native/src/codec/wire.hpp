@@ -29,6 +29,10 @@ inline uint64_t gather(uint64_t v) {
   return (v & 0x000000000FFFFFFF) | (v & 0x0FFFFFFF00000000) >> 4;
 }
 
+inline bool is_id(std::string_view text, size_t longest = 36) {
+  return text.size() <= longest && is_printable(text.data(), text.size());
+}
+
 class Reader {
  public:
   explicit Reader(std::string_view from)
@@ -42,6 +46,13 @@ class Reader {
       return true;
     }
     return apart(&Reader::long_varint, value);
+  }
+  template <class T>
+  [[gnu::always_inline]] bool number(T& to) {
+    uint64_t wide = 0;
+    if (!varint(wide)) return false;
+    to = static_cast<T>(wide);
+    return true;
   }
   // Field number and wire type together, as they stand in the bytes.
   [[gnu::always_inline]] bool key(uint32_t& value) {

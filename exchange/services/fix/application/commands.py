@@ -4,21 +4,24 @@ from __future__ import annotations
 
 from datetime import date, datetime, time, tzinfo
 from functools import lru_cache
+from operator import attrgetter
 from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
-from exchange.fix.tags import Tag, named
+from exchange.fix.tags import TERM_TAGS, Tag, named
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.term_table import FIRST_FLAGS, NAMED_TERMS, Term, Unit
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.values import (
     CAPACITIES,
     FLAGS,
     ORD_TYPES,
     PEGS,
+    REPORTED_TERMS,
     SHORT_SALES,
     SIDES,
     TIMES_IN_FORCE,
@@ -32,10 +35,10 @@ from exchange.services.fix.application.values import (
 )
 
 _TRIGGER_TERMS = frozenset({1101, 1102, 1107, 1109})
-_SPECIAL = _TRIGGER_TERMS.union(
-    (99, 110, 111, 126, 152, 211, 432, 836, 1094, 1100, 1138), range(20001, 20005)
-)
 _TEMPLATE_TAGS = (1, 8, 15, 18, 40, 47, 54, 59, 100, 528, 1084, 2362, 2964)
+_SPECIAL = _TRIGGER_TERMS.union(
+    (126, 211, 432, 836, 1094, 1100, 1138, 20001, 20004), TERM_TAGS.keys() - _TEMPLATE_TAGS
+)
 _ON_CLOSE = {"5": "1", "B": "2"}
 """Market and limit on close, as FIX 4.2 writes what later versions put in TimeInForce."""
 _RULE_80A = CAPACITIES | {"I": api.ORDER_FLAG_AGENCY}
@@ -166,19 +169,16 @@ def expire_at(order: pb.NewOrder, tag: int, text: str, ns: int | None) -> None:
 def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.OrderTerms:
     px, qty = scales(instrument)
     get = message.get
-    shown = 1138 if Tag.DisplayQty in message else 111
-    terms = api.OrderTerms(
-        stop_price=price(99, get(99), px),
-        min_qty=units(110, get(110), qty),
-        display_qty=units(shown, get(shown), qty),
-        stp_group=_number(message, 2362, digits_max=9),
-        oco_cl_ord_id=get(Tag.OcoClOrdID),
-        parent_cl_ord_id=get(Tag.ParentClOrdID),
-        cash_qty=get(152),
-    )
-    if Tag.MaxFloor in message and units(111, message[111], qty) != terms.display_qty:
-        raise RefusalError(f"{named(111)} and {named(1138)} differ; send one of them")
-    if shown in message and not terms.display_qty:
+    terms = api.OrderTerms()
+    for tag, term in TERM_TAGS.items():
+        if tag in message:
+            setattr(terms, term.name, _term_value(term, message, px, qty))
+    if Tag.DisplayQty in message:
+        shown = units(1138, message[1138], qty)
+        if Tag.MaxFloor in message and shown != terms.display_qty:
+            raise RefusalError(f"{named(111)} and {named(1138)} differ; send one of them")
+        terms.display_qty = shown
+    if (Tag.MaxFloor in message or Tag.DisplayQty in message) and not terms.display_qty:
         order.flags |= api.ORDER_FLAG_HIDDEN
     follows = {*get(18, "").split()} & {*PEGS, _TRAILING}
     if Tag.PegPriceType in message:
@@ -202,6 +202,19 @@ def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.
     if order.ord_type == api.ORD_TYPE_PEGGED:
         terms.peg_limit, order.price = order.price, 0
     return terms
+
+
+def _term_value(term: Term, message: Message, px: PriceScale, qty: int) -> int | str:
+    match term.unit:
+        case Unit.PRICE:
+            return price(term.fix, message[term.fix], px)
+        case Unit.OFFSET | Unit.QUANTITY:
+            return units(
+                term.fix, message[term.fix], px.decimals if term.unit is Unit.OFFSET else qty
+            )
+        case Unit.COUNT | Unit.CHOICE:
+            return _number(message, term.fix, digits_max=9)
+    return message[term.fix]
 
 
 def _add_trigger(
@@ -257,20 +270,16 @@ def replace(
         (59, new.time_in_force == order.time_in_force),
         (1, new.account == order.account),
         (18, new.terms.peg == old.peg),
-        (110, new.terms.min_qty == old.min_qty),
         (1094, new.terms.peg == old.peg),
-        (152, False),
-        (2362, new.terms.stp_group == old.stp_group),
+        *((tag, _is_kept(t, old, new.terms)) for tag, t in TERM_TAGS.items() if not t.replace),
         (2964, now and new.stp_mode == now.stp_mode),
-        (20002, old.oco_cl_ord_id),
-        (20003, old.parent_cl_ord_id),
         (211, new.terms.trail_unit == old.trail_unit),
         *((tag, now and new.expire_time == now.expire_time) for tag in (126, 432)),
     ):
         if tag in message and not is_same:
             raise RefusalError(f"a replace cannot change {named(tag)}; cancel and enter the order")
     repriced = api.ORDER_FLAG_POST_ONLY if order.flags & api.ORDER_FLAG_POST_ONLY_REPRICE else 0
-    if new.flags & ~(order.flags | repriced):
+    if new.flags & ~(order.flags | old.more_flags | repriced):
         raise RefusalError("a replace cannot add an instruction; cancel and enter the order")
     for tag, value in ((38, new.order_qty), (44, new.price or new.terms.peg_limit)):
         if tag in message and not value:  # the API would take 0 for "unchanged"
@@ -283,14 +292,21 @@ def replace(
         order_qty=new.order_qty,
         price=new.price,
     )
-    for name in ("stop_price", "trail", "peg_limit", "display_qty"):
-        if (value := getattr(new.terms, name)) and value != getattr(old, name):
-            setattr(command.terms, name, value)
-    if Tag.PegOffsetValue in message and new.terms.peg_offset != old.peg_offset:
-        command.terms.peg_offset = new.terms.peg_offset
+    for term in filter(attrgetter("replace"), NAMED_TERMS):
+        value = getattr(new.terms, term.name)
+        is_given = (
+            (term.fix or Tag.PegOffsetValue) in message if term.unit is Unit.OFFSET else value
+        )
+        if is_given and value != getattr(old, term.name):
+            setattr(command.terms, term.name, value)
     if new.flags & api.ORDER_FLAG_PRICE_SCALED:
         command.terms.price_scaled = True
     return command
+
+
+def _is_kept(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:
+    before = getattr(old, term.name)  # a linked order may have had another id since
+    return bool(before if term.unit is Unit.ID else before == getattr(new, term.name))
 
 
 def check_restated(
@@ -298,14 +314,17 @@ def check_restated(
 ) -> None:
     """Refuse a replace that leaves out an instruction, which in FIX means to remove it."""
     old = now.terms if now else api.OrderTerms()
-    missing = order.flags & ~new.flags
+    missing = (order.flags | old.more_flags) & ~new.flags
     if new.flags & api.ORDER_FLAG_POST_ONLY:  # as reports show a repricing order
         missing &= ~api.ORDER_FLAG_POST_ONLY_REPRICE
     for tag, is_left_out in (
         *((tag, missing & flags) for tag, flags in _FLAGS_BY_TAG.items()),
         (59, new.time_in_force != order.time_in_force),
-        (111, old.display_qty and not new.terms.display_qty),
-        (110, old.min_qty and not new.terms.min_qty),
+        *(
+            (tag, getattr(old, term.name) and not getattr(new.terms, term.name))
+            for tag, term in REPORTED_TERMS.items()
+            if tag != Tag.StopPx
+        ),
         (211, old.peg_offset and Tag.PegOffsetValue not in message),
         (44, old.peg_limit and not new.terms.peg_limit),
     ):
@@ -320,11 +339,13 @@ _FLAGS_BY_TAG = {
     111: api.ORDER_FLAG_HIDDEN,
     20004: sum(TRIGGER_SOURCES.values()),
 }
-_TERMS = frozenset({99, 110, 111, 126, 211, 432, 1094, 1100, 1138, 2362, 2964, 20002, 20003})
+_TERMS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
 
 
 def is_plain(message: Message, order: LiveOrder) -> bool:
     """Whether a replace can be translated without the order's present terms."""
+    if any(FLAGS.get(code, 0) > FIRST_FLAGS for code in message.get(18, "").split()):
+        return False
     return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
 
 

@@ -17,6 +17,7 @@ from exchange.fix.layout import Kind, Step, Writer, writer
 from exchange.fix.session import FULL_ROUTE, reverse_route
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.term_table import Unit
 from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application.naming import identity
 from exchange.services.fix.application.parties import single_values
@@ -27,6 +28,7 @@ from exchange.services.fix.application.values import (
     FLAGS,
     ORD_TYPES,
     PEGS,
+    REPORTED_TERMS,
     SHORT_SALES,
     TIMES_IN_FORCE,
     code_of,
@@ -366,10 +368,7 @@ class Reporter:
 
 
 def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty: int) -> str:
-    def given(value: int, decimals: int) -> str:
-        return decimal(value, decimals) if value else ""
-
-    flags, expiry = order.flags, order.expire_time
+    flags, expiry = order.flags | terms.more_flags, order.expire_time
     if flags & api.ORDER_FLAG_POST_ONLY_REPRICE:
         flags |= api.ORDER_FLAG_POST_ONLY
     codes = [code for code, flag in FLAGS.items() if flags & flag]
@@ -377,20 +376,24 @@ def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty:
     if terms.peg:
         codes.append(_PEG[terms.peg])
         prices = [(44, price_text(terms.peg_limit, px)), (839, price_text(order.price, px))]
-        prices.append((211, given(terms.peg_offset, px.decimals)))
+        prices.append((211, price_text(terms.peg_offset, px.steps)))
     elif terms.trail:
         codes.append("a")
         in_points = terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS
         offset = terms.trail if order.side == api.SIDE_BUY else -terms.trail
         prices += [(211, decimal(offset, 0 if in_points else px.decimals)), (836, int(in_points))]
+    shown = {
+        tag: value if term.unit is Unit.CHOICE else term.shown(value, px, qty)
+        for tag, term in REPORTED_TERMS.items()
+        if (value := getattr(terms, term.name))
+    }
+    if flags & api.ORDER_FLAG_HIDDEN:
+        shown[111] = 0
     return fields(
         *prices,
         (18, " ".join(codes)),
         (528, code_of(CAPACITIES, flags)),
-        (152, terms.cash_qty),
-        (99, price_text(terms.stop_price, px)),
-        (110, given(terms.min_qty, qty)),
-        (111, 0 if flags & api.ORDER_FLAG_HIDDEN else given(terms.display_qty, qty)),
+        *shown.items(),
         (126, timestamp(expiry.seconds, expiry.nanos) if expiry.seconds else None),
     )
 

@@ -7,10 +7,11 @@ from functools import lru_cache
 from typing import TypeVar
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.fix.tags import named
+from exchange.fix.tags import TERM_TAGS, named
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import INT64_MAX, decimal_text, parse_units
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders import term_table
 
 T = TypeVar("T")
 
@@ -33,11 +34,8 @@ TIMES_IN_FORCE = {
     "6": api.TIME_IN_FORCE_GTD,
     "7": api.TIME_IN_FORCE_AT_THE_CLOSE,
 }
-FLAGS = {
-    "6": api.ORDER_FLAG_POST_ONLY,
-    "G": api.ORDER_FLAG_ALL_OR_NONE,
-    "E": api.ORDER_FLAG_REDUCE_ONLY,
-}
+FLAGS = {flag.fix: flag.bit.value for flag in term_table.FLAGS if flag.fix}
+REPORTED_TERMS = {tag: term for tag, term in TERM_TAGS.items() if tag not in {2362, 20002, 20003}}
 SHORT_SALES = {"6": api.ORDER_FLAG_SHORT_EXEMPT, "5": api.ORDER_FLAG_SHORT_SELL}
 CAPACITIES = {
     "A": api.ORDER_FLAG_AGENCY,

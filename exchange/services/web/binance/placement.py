@@ -16,8 +16,8 @@ from exchange.services.web.binance.errors import NOT_REQUIRED, UNSUPPORTED_COMBI
 from exchange.services.web.binance.order_shapes import ORDER_TYPES, STP_MODES
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol
-from exchange.services.web.decoding import Amount, ClientId, Name
-from exchange.services.web.market.order_requests import Count, NewOrder
+from exchange.services.web.decoding import Amount, ClientId, Count, Name
+from exchange.services.web.market.order_requests import NewOrder
 from exchange.services.web.trading.tags import Tags
 
 LIFETIMES = ("GTC", "IOC", "FOK")

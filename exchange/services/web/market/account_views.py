@@ -12,32 +12,22 @@ from exchange.client import messages
 from exchange.model.enums import (
     CancelReason,
     ExecType,
-    OrderFlag,
     OrdStatus,
     OrdType,
-    PegType,
     Side,
     TimeInForce,
 )
+from exchange.model.orders import term_table
 from exchange.services.web.decoding import View, one_of
+from exchange.services.web.market.generated import ShownTerms
 from exchange.services.web.market.units import Market, Markets, stamp_text
 
 SideName = Annotated[str, one_of(Side)]
 TypeName = Annotated[str, one_of(OrdType)]
 LifetimeName = Annotated[str, one_of(TimeInForce)]
 
-FLAGS = {
-    "post_only": OrderFlag.POST_ONLY.value,
-    "post_only_reprice": OrderFlag.POST_ONLY_REPRICE.value,
-    "hidden": OrderFlag.HIDDEN.value,
-    "all_or_none": OrderFlag.ALL_OR_NONE.value,
-    "reduce_only": OrderFlag.REDUCE_ONLY.value,
-    "dark": OrderFlag.DARK_BOOK.value,
-    "short_sell": OrderFlag.SHORT_SELL.value,
-    "short_exempt": OrderFlag.SHORT_EXEMPT.value,
-    "trigger_on_mark": OrderFlag.TRIGGER_ON_MARK.value,
-    "trigger_on_index": OrderFlag.TRIGGER_ON_INDEX.value,
-}
+FLAGS = {flag.rest: flag.bit.value for flag in term_table.FLAGS if flag.rest}
+_NO_TERMS = ShownTerms()
 TRADE_STATUSES: dict[int, str] = {
     ExecType.TRADE: "EXECUTED",
     ExecType.TRADE_CANCEL: "BUSTED",
@@ -70,7 +60,7 @@ class Fill(View):
     first_order_id: str | None = None
 
 
-class Order(View):
+class Order(ShownTerms):
     """An order. `fills` lists the trades that the answered request itself caused."""
 
     order_id: str
@@ -90,27 +80,6 @@ class Order(View):
     created_at: str | None = None
     expires_at: str | None = None
     cancel_reason: str | None = None
-    stop_price: str | None = None
-    trail_amount: str | None = None
-    trail_basis_points: int | None = None
-    peg: str | None = None
-    peg_offset: str | None = None
-    peg_limit: str | None = None
-    display_quantity: str | None = None
-    min_quantity: str | None = None
-    oco_client_order_id: str = ""
-    parent_client_order_id: str = ""
-    cash_amount: str = ""
-    post_only: bool = False
-    post_only_reprice: bool = False
-    hidden: bool = False
-    all_or_none: bool = False
-    reduce_only: bool = False
-    dark: bool = False
-    short_sell: bool = False
-    short_exempt: bool = False
-    trigger_on_mark: bool = False
-    trigger_on_index: bool = False
     fills: list[Fill] | None = None
     reject_reason: str | None = None
     detail: str = ""
@@ -205,8 +174,7 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
     elif row.canceled_qty:
         order.cancel_reason = name_of(CancelReason, row.cancel_reason)
     if row.flags:
-        for name, bit in FLAGS.items():
-            setattr(order, name, bool(row.flags & bit))
+        _add_flags(order, row.flags)
     if row.HasField("terms"):
         _add_terms(order, market, row.terms)
     return order
@@ -222,20 +190,22 @@ def outcome_view(market: Market, reports: Sequence[messages.ExecutionReport]) ->
     return order
 
 
+def _add_flags(order: Order, flags: int) -> None:
+    for name, bit in FLAGS.items():
+        if flags & bit:
+            setattr(order, name, True)
+
+
 def _add_terms(order: Order, market: Market, terms: common_pb2.OrderTerms) -> None:
-    order.stop_price = market.price_if(terms.stop_price)
+    for term in term_table.NAMED_TERMS:
+        value = getattr(terms, term.name)
+        if value or (term.name == "peg_offset" and terms.peg):
+            setattr(order, term.rest, term.shown(value, market.scale, market.qty_decimals))
+        else:
+            setattr(order, term.rest, getattr(_NO_TERMS, term.rest))
     if terms.trail_unit == common_pb2.TRAIL_UNIT_BASIS_POINTS:
-        order.trail_basis_points = terms.trail
-    else:
-        order.trail_amount = market.step(terms.trail) if terms.trail else None
-    order.peg = name_of(PegType, terms.peg)
-    order.peg_offset = market.step(terms.peg_offset) if terms.peg else None
-    order.peg_limit = market.price_if(terms.peg_limit)
-    order.display_quantity = market.quantity(terms.display_qty) if terms.display_qty else None
-    order.min_quantity = market.quantity(terms.min_qty) if terms.min_qty else None
-    order.oco_client_order_id = terms.oco_cl_ord_id
-    order.parent_client_order_id = terms.parent_cl_ord_id
-    order.cash_amount = terms.cash_qty
+        order.trail_amount, order.trail_basis_points = None, terms.trail
+    _add_flags(order, terms.more_flags)
 
 
 def fill_view(market: Market, report: messages.ExecutionReport) -> Fill:

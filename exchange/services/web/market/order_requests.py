@@ -13,46 +13,45 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import new_id
 from exchange.errors import invalid
-from exchange.model.enums import OrdType, PegType, Side, StpMode, TimeInForce
+from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.notation.decimals import field_units
+from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
-from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params, choose, one_of
+from exchange.services.web.decoding import Id, Name, choose, one_of
 from exchange.services.web.market.account_views import FLAGS, LifetimeName, SideName, TypeName
+from exchange.services.web.market.generated import Amendable, NewTerms
 from exchange.services.web.market.units import Market, datetime_ns
 
-Count = Annotated[int, msgspec.Meta(ge=0, le=(1 << 31) - 1)]
+
+def _term_units(request: Amendable, market: Market) -> dict[str, Any]:
+    """The terms that are given, by their protobuf names."""
+    if request.trail_amount is not None and request.trail_basis_points is not None:
+        raise invalid("trailAmount", "give either it or trailBasisPoints")
+    terms = {"trail": request.trail_basis_points or 0}
+    for term in NAMED_TERMS:
+        if (value := getattr(request, term.rest, None)) is not None:
+            terms[term.name] = _api_value(term, value, market)
+    return terms
 
 
-class Amendable(Params, frozen=True, kw_only=True):
-    """The fields that both a new order and an amendment take."""
-
-    quantity: Amount | None = None
-    price: Amount | None = None
-    client_order_id: ClientId | None = None
-    stop_price: Amount | None = None
-    trail_amount: Amount | None = None
-    trail_basis_points: Count | None = None
-    peg_offset: Amount | None = None
-    peg_limit: Amount | None = None
-    display_quantity: Amount | None = None
-
-    def term_units(self, market: Market) -> dict[str, Any]:
-        """The terms, by their protobuf names."""
-        if self.trail_amount is not None and self.trail_basis_points is not None:
-            raise invalid("trailAmount", "give either it or trailBasisPoints")
-        return {
-            "stop_price": market.price_units(self.stop_price, "stopPrice"),
-            "trail": self.trail_basis_points or market.step_units(self.trail_amount, "trailAmount"),
-            "peg_offset": None
-            if self.peg_offset is None
-            else market.step_units(self.peg_offset, "pegOffset"),
-            "peg_limit": market.price_units(self.peg_limit, "pegLimit"),
-            "display_qty": market.quantity_units(self.display_quantity, "displayQuantity"),
-        }
+def _api_value(term: Term, value: Any, market: Market) -> Any:
+    field = _FIELD_NAMES[term.rest]
+    match term.unit:
+        case Unit.PRICE:
+            return market.price_units(value, field)
+        case Unit.TRAIL | Unit.OFFSET:
+            return market.step_units(value, field)
+        case Unit.QUANTITY:
+            return market.quantity_units(value, field)
+        case Unit.CASH:
+            return cash_text(field_units(value, CASH_DECIMALS, field, NOTIONAL_MAX))
+        case Unit.CHOICE:
+            return choose(term.choices, value, field)
+    return value
 
 
-class NewOrder(Amendable, frozen=True):
+class NewOrder(NewTerms, frozen=True):
     """A new order. The default type is LIMIT, so a forgotten price is never a market order."""
 
     EXAMPLE: ClassVar[object] = {"symbol": "ABC", "side": "BUY", "quantity": "10", "price": "99.5"}
@@ -63,23 +62,7 @@ class NewOrder(Amendable, frozen=True):
     time_in_force: LifetimeName = "DAY"
     account: Name = ""
     expires_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
-    peg: Annotated[str, one_of(PegType)] | None = None
-    min_quantity: Amount | None = None
-    oco_client_order_id: ClientId = ""
-    parent_client_order_id: ClientId = ""
-    cash_amount: Amount | None = None
     self_trade_prevention: Annotated[str, one_of(StpMode)] | None = None
-    self_trade_group: Count = 0
-    post_only: bool = False
-    post_only_reprice: bool = False
-    hidden: bool = False
-    all_or_none: bool = False
-    reduce_only: bool = False
-    dark: bool = False
-    short_sell: bool = False
-    short_exempt: bool = False
-    trigger_on_mark: bool = False
-    trigger_on_index: bool = False
 
     def command(self, market: Market, account: str) -> pb.NewOrder:
         """The gRPC command. Which fields go together is left to the engine."""
@@ -103,35 +86,15 @@ class NewOrder(Amendable, frozen=True):
         return order
 
     def _terms(self, market: Market) -> common_pb2.OrderTerms | None:
-        terms = self.term_units(market) | {
-            "peg": choose(PegType, self.peg, "peg"),
-            "min_qty": market.quantity_units(self.min_quantity, "minQuantity"),
-            "stp_group": self.self_trade_group,
-            "oco_cl_ord_id": self.oco_client_order_id,
-            "parent_cl_ord_id": self.parent_client_order_id,
-        }
-        if self.cash_amount is not None:
-            terms["cash_qty"] = cash_text(
-                field_units(self.cash_amount, CASH_DECIMALS, "cashAmount", NOTIONAL_MAX)
-            )
+        terms = _term_units(self, market)
         if terms["trail"]:
             terms["trail_unit"] = _trail_unit(self)
         return common_pb2.OrderTerms(**terms) if any(terms.values()) else None
 
 
-_PLAIN_FIELDS = {
-    "symbol",
-    "side",
-    "order_type",
-    "time_in_force",
-    "quantity",
-    "price",
-    "account",
-    "client_order_id",
-    *FLAGS,
-}
+_FIELD_NAMES = dict(zip(NewOrder.__struct_fields__, NewOrder.__struct_encode_fields__, strict=True))
 _flags_of = attrgetter(*FLAGS)
-_terms_of = attrgetter(*(name for name in NewOrder.__struct_fields__ if name not in _PLAIN_FIELDS))
+_terms_of = attrgetter("trail_basis_points", *(term.rest for term in NAMED_TERMS))
 _NO_TERMS = _terms_of(NewOrder("", ""))
 
 
@@ -142,9 +105,9 @@ class Amendment(Amendable, frozen=True):
 
     def command(self, market: Market, order: common_pb2.Order) -> pb.ReplaceOrder:
         """The gRPC command that changes `order`."""
-        terms = self.term_units(market)
+        terms = _term_units(self, market)
         price = market.price_units(self.price, "price")
-        if not (any(terms.values()) or price) and self.quantity is None and self.peg_offset is None:
+        if not (common_pb2.ChangedTerms(**terms).ByteSize() or price) and self.quantity is None:
             raise invalid("body", "give a new quantity, price or term")
         if terms["trail"] and order.terms.trail and order.terms.trail_unit != _trail_unit(self):
             raise invalid("trailAmount", "a trail keeps its unit: an amount or basis points")

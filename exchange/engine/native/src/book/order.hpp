@@ -71,8 +71,8 @@ struct Reach {
 
 // What plain orders do not have.
 struct alignas(64) Extras {
-  OrderTerms terms;  // its views point to `oco` and `parent`
-  char oco[36] = {}, parent[36] = {};
+  OrderTerms terms;  // its views point into `ids`
+  char ids[std::size(kIdTerms)][36] = {};
   uint64_t parent_id = 0;  // the entry whose fills this bracket exit still follows
   u128 budget = 0;         // the most that cum_notional of a market buy may reach; it never rests
   uint64_t expire_ts_ns = 0;
@@ -89,13 +89,13 @@ struct alignas(64) Extras {
     cap_price = r.cap;
   }
   void set_terms(const OrderTerms& from) {
-    std::string_view name = from.oco_cl_ord_id;
-    if (!name.empty()) std::memmove(oco, name.data(), name.size());
     terms = from;
-    terms.oco_cl_ord_id = {oco, name.size()};
-    name = from.parent_cl_ord_id;
-    if (!name.empty()) std::memmove(parent, name.data(), name.size());
-    terms.parent_cl_ord_id = {parent, name.size()};
+    auto* to = ids;
+    for (auto term : kIdTerms) {
+      std::string_view id = terms.*term;
+      if (!id.empty()) std::memmove(*to, id.data(), id.size());
+      terms.*term = {*to++, id.size()};
+    }
   }
 };
 inline const Extras kNoExtras{};

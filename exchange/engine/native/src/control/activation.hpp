@@ -14,8 +14,9 @@ inline Verdict judge(State& s, const ActivateRules& c) {
   return permit(c.version);
 }
 inline void convert_state(State& s, uint32_t version) {
-  if (std::exchange(s.rules_version, version) < kRules9) start_retiring(s);
-  if (version < kRules10) return;
+  uint32_t previous = std::exchange(s.rules_version, version);
+  if (previous < kRules9) start_retiring(s);
+  if (previous >= kRules10 || version < kRules10) return;
   s.expect_former_keys();
   s.link_options();
   schedule_sweep(s);

@@ -56,6 +56,7 @@ struct Parcel {
         size_t length = in.u16();
         if (in.left() < length) return false;
         In row(in.at(), in.at() + length);
+        row.rules_version = std::max(rules_version, kRules10);
         if (!get(row, rows.emplace_back()) || !row.at_end("row")) return false;
         in.skip(length);
       }
