@@ -12,7 +12,7 @@ import pytest
 
 from exchange.api.v1.index import HOST_OF, PER_SHARD_HOSTS
 from exchange.client.shards.routing import ROUTERS
-from exchange.codegen.__main__ import generate
+from exchange.codegen.__main__ import CODEC_HEADER, COMMON_PROTO, generate, generate_terms
 from exchange.rpc.catalogue import all_rpcs
 from exchange.services.runtime.definition import load_service
 from tests.tidy_source import GENERATED, ROOT
@@ -54,9 +54,12 @@ def write_proto(root, options):
 
 
 def test_generated_code_equals_the_proto_files(tmp_path):
+    generate_terms(ROOT, tmp_path)
     generate(ROOT, tmp_path)
 
     assert differing(ROOT, tmp_path) == []
+    for name in (COMMON_PROTO, CODEC_HEADER):
+        assert (ROOT / name).read_text() == (tmp_path / name).read_text(), "run `make proto`"
 
 
 def test_a_generated_file_that_differs_is_caught(tmp_path):

@@ -171,6 +171,7 @@ class AssetMarket:
             trail_unit=int(kind == 8),
             peg=self.pick(1, 2, 3) * (kind == 6),
             display_qty=self.pick(*[0] * 9, 5 * self.size),
+            more_flags=(order.order_qty % 97 == 13) << 31,
         )
         if self.chance.random() < (0.4 if kind == 1 else 0.01):
             order, terms = (
