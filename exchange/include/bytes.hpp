@@ -153,7 +153,7 @@ inline void put_row(Out& out, const Row& row) {
 // Whether all bytes are printable ASCII: 0x20 to 0x7e.
 [[gnu::always_inline]] inline bool is_printable(const char* p, size_t n) {
   constexpr uint64_t ones = 0x0101010101010101ull, tops = ones << 7;
-  auto odd = [](uint64_t w) { return ((w - 0x20 * ones) | (w + ones) | w) & tops; };
+  auto odd = [](uint64_t w) __attribute__((always_inline)) { return ((w - 0x20 * ones) | (w + ones) | w) & tops; };
   if (n >= 8) {
     uint64_t found = odd(load<uint64_t>(p + n - 8));
     for (size_t at = 0; at + 8 < n; at += 8) found |= odd(load<uint64_t>(p + at));

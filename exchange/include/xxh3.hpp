@@ -57,7 +57,7 @@ inline void mix32(Hash128& acc, const Input& in, size_t a, size_t b, const uint8
   acc.high += fold(b0 ^ r64(secret + 16), b8 ^ r64(secret + 24));
   acc.high ^= a0 + a8;
 }
-inline Hash128 finish_mid(const Hash128& acc, size_t len) {
+[[gnu::always_inline]] inline Hash128 finish_mid(const Hash128& acc, size_t len) {
   uint64_t low = acc.low + acc.high;
   uint64_t high = acc.low * kP64_1 + acc.high * kP64_4 + len * kP64_2;
   return {avalanche(low), 0 - avalanche(high)};

@@ -1,6 +1,6 @@
 // Events into ExecutionReport and MassCancelReport, for one member.
 //
-// What a report says is told once, by gateway/translate/reports.py; this writes the same bytes.
+// exchange/rpc/translate/reports.py defines what a report says; this writes the same bytes.
 // Busts and corrections come from operators alone, and seldom: what is not known here makes the
 // caller take the other codec.
 #pragma once

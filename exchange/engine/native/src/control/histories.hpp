@@ -1,4 +1,4 @@
-// R17: a new history, after a restore or a DR promotion. exchange/model/histories.py has the figures.
+// R17: a new history, after a restore or a DR promotion. exchange/model/store/histories.py has the figures.
 #pragma once
 
 #include "control/record_store.hpp"

@@ -74,7 +74,7 @@ constexpr int after_call(int phase) {
   return is_call(phase) ? static_cast<int>(Phase::CONTINUOUS_) : phase;
 }
 
-inline Reason refuse_new_in(int phase, int tif, int flags) {
+[[gnu::always_inline]] inline Reason refuse_new_in(int phase, int tif, int flags) {
   Permission p = kPermissions[phase];
   if (!p.takes_new)
     return phase == Phase::HALTED_ ? R::INSTRUMENT_HALTED_ : R::EXCHANGE_CLOSED_;

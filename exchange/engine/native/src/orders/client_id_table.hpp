@@ -98,7 +98,7 @@ class ClientIdTable {
   static constexpr uint32_t kSlots = 12, kFull = 10;
   static constexpr uint8_t kGrouped = 0x80;
   static constexpr unsigned kAloneMax = 2;
-  static uint8_t tag_of(uint64_t key) { return std::max<uint8_t>(static_cast<uint8_t>(key >> 40 & 0x7F), 1); }
+  [[gnu::always_inline]] static uint8_t tag_of(uint64_t key) { return std::max<uint8_t>(static_cast<uint8_t>(key >> 40 & 0x7F), 1); }
   static uint64_t stem_of(uint64_t key) { return key & ~(uint64_t{0xF} << 36); }
   static unsigned digit_of(uint64_t key) { return key >> 36 & 0xF; }
 
