@@ -17,12 +17,16 @@ EDITS = [
         TABLE,
         ")\n# fmt: on\nTERMS =",
         """\
-    Term("trial_qty", Unit.QUANTITY, 90, "A trial.", fix=20090, most=500, since=RULES_11),
+    Term("trial_qty", Unit.QUANTITY, 90, "A trial.", fix=20090, maximum=500, since=RULES_11),
     Term("trial_px", Unit.PRICE, 91, "Another.", rest="trial_price", fix=20091, since=RULES_11),
     Term("trial_id", Unit.ID, 92, "A third.", fix=20092, since=RULES_11),
 """,
     ),
-    (TABLE, ")\n# fmt: on\nFIRST_FLAGS", 'Flag(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z"),\n'),
+    (
+        TABLE,
+        ")\n# fmt: on\nLOW_FLAGS",
+        'Flag(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z", 11),\n',
+    ),
     ("exchange/model/enums.py", "    TRIGGER_ON_INDEX =", "    TRIAL = 1 << 30\n"),
 ]
 """File, the text before which to insert, and what."""

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 
-from exchange.model.orders.term_table import CHANGED_TERMS, FLAGS, NAMED_TERMS, TERMS, Term, Unit
+from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, REPLACE_TERMS, TERMS, Term, Unit
 from exchange.model.versions.rules_version import RULES_8
 
 _PROTO_PART = re.compile(r"(?<=do not edit\.\n).*(?=// End of the generated part)", re.DOTALL)
@@ -45,7 +45,7 @@ def model() -> str:
         (
             "import msgspec\n\nfrom exchange.model.layout import Layout\n",
             _record("OrderTerms", "ORDER_TERMS", terms, TERMS, is_change=False),
-            _record("ChangedTerms", "CHANGED_TERMS", changed, CHANGED_TERMS, is_change=True),
+            _record("ChangedTerms", "CHANGED_TERMS", changed, REPLACE_TERMS, is_change=True),
             "NO_TERMS = OrderTerms()\nNOTHING_CHANGED = ChangedTerms()\n",
         )
     )
@@ -130,8 +130,8 @@ def proto(source: str) -> str:
         yield f"message {name} {{"
         for term in terms:
             needs = f"Needs rules version {term.since}." if term.since > RULES_8 else ""
-            most = f"At most {term.most}." if term.most else ""
-            words = filter(None, (term.summary, term.details, term.unit.words, most, needs))
+            most = f"At most {term.maximum}." if term.maximum else ""
+            words = filter(None, (term.summary, term.details, term.unit.description, most, needs))
             yield from (f"  // {line}" for line in textwrap.wrap(" ".join(words), 95))
             kind = term.choices.__name__ if term.unit is Unit.CHOICE else term.unit.proto
             optional = "optional " if is_change and term.unit is Unit.OFFSET else ""
@@ -142,9 +142,9 @@ def proto(source: str) -> str:
         'Optional order terms beyond price and quantity; 0 or "" = not given. Price units are 1e-9 '
         "quote units by default. RULEBOOK R3.1 and R3.3 list the valid combinations."
     )
-    changed = "Terms that a replace changes. 0 keeps a value, but an offset of 0 is an offset too."
+    changed = "Terms that a replace changes. 0 keeps a value, except in an optional field."
     lines = (
         *message("OrderTerms", terms, TERMS, is_change=False),
-        *message("ChangedTerms", changed, CHANGED_TERMS, is_change=True),
+        *message("ChangedTerms", changed, REPLACE_TERMS, is_change=True),
     )
     return _PROTO_PART.sub(lambda _: "\n".join(("", *lines, "")), source)

@@ -26,7 +26,7 @@ from exchange.model.money.risk_command import RiskCommand
 from exchange.model.money.transfer import SetObligations, SetWithdrawalHold, Transfer
 from exchange.model.orders.quote_protection import SetQuoteProtection
 from exchange.model.orders.retirement import RetirementCommand
-from exchange.model.orders.term_table import FIRST_FLAGS
+from exchange.model.orders.term_table import LOW_FLAGS
 from exchange.model.orders.terms import NO_TERMS, ChangedTerms, OrderTerms
 from exchange.model.store.histories import StartHistory
 from exchange.model.store.record_store import DeleteRecord, PutRecord
@@ -465,7 +465,7 @@ Command = (
 
 def with_terms(order: NewOrder, terms: OrderTerms) -> NewOrder | NewOrderWithTerms:
     """The command of an order. Flags beyond the first 16 move to its terms."""
-    if more := order.flags & ~FIRST_FLAGS:
+    if more := order.flags & ~LOW_FLAGS:
         order = msgspec.structs.replace(order, flags=order.flags - more)
         terms = msgspec.structs.replace(terms, more_flags=terms.more_flags | more)
     return order if terms == NO_TERMS else NewOrderWithTerms(order, terms)

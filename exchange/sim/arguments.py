@@ -18,7 +18,7 @@ from exchange.model.notation.decimals import (
 )
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.notation.spelling import choose, suggestion
-from exchange.model.orders.term_table import FIRST_FLAGS
+from exchange.model.orders.term_table import LOW_FLAGS
 from exchange.model.units import CASH_DECIMALS, CL_ORD_ID_MAX, NS_PER_S
 
 Number = int | float | str | Decimal
@@ -146,15 +146,15 @@ def keywords(options: type) -> Callable[[F], F]:
     return decorate
 
 
-def _first_flags(value: Any) -> int:
+def _low_flags(value: Any) -> int:
     """The native calls and `submit_many` build orders without terms."""
     flags: int = ALL_FLAGS(value)
-    if flags > FIRST_FLAGS:
-        raise ValueError(f"flags: only `submit` takes {OrderFlag(flags & ~FIRST_FLAGS).name}")
+    if flags > LOW_FLAGS:
+        raise ValueError(f"flags: only `submit` takes {OrderFlag(flags & ~LOW_FLAGS).name}")
     return flags
 
 
 SIDES = Memo(lambda value: word("side", Side, value))
 TIFS = Memo(lambda value: word("tif", TimeInForce, value))
 ALL_FLAGS = Memo(lambda value: flag_bits(OrderFlag, value))
-FLAGS = Memo(_first_flags)
+FLAGS = Memo(_low_flags)

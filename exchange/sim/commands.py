@@ -64,9 +64,9 @@ def _term(term: Term) -> Convert:
 
     def convert(name: str, value: Any, units: Units) -> Any:
         found = by_unit[term.unit](name, value, units)
-        if term.most and found > term.most:
-            most = term.shown(term.most, units.scale, units.qty_decimals)
-            raise ValueError(f"{name}: {value} is above {most}")
+        if term.maximum and found > term.maximum:
+            maximum = term.shown(term.maximum, units.scale, units.qty_decimals)
+            raise ValueError(f"{name}: {value} is above {maximum}")
         return found
 
     return convert

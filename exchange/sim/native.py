@@ -14,7 +14,7 @@ def add_shortcuts(owner: type, *names: str) -> None:
     """Replace methods by native ones that call them for anything but plain positional arguments."""
     for name in names if CALLS is not None else ():
         method = getattr(owner, name)
-        parameters = inspect.signature(method).parameters.values()
-        listed = ", ".join(str(one.replace(annotation=one.empty)) for one in parameters)
-        doc = f"{name}(${listed})\n--\n\n{inspect.getdoc(method)}"
+        typed = inspect.signature(method).parameters.values()
+        listed = inspect.Signature([one.replace(annotation=one.empty) for one in typed])
+        doc = f"{name}(${str(listed)[1:]}\n--\n\n{inspect.getdoc(method)}"
         setattr(owner, name, getattr(CALLS, f"{name}_method")(owner, method, doc))

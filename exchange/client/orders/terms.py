@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -39,7 +40,7 @@ class Terms(TermFields):
 
     def order_terms(self, qty_decimals: int = 0, scale: PriceScale = DEFAULT_SCALE) -> OrderTerms:
         """Build a new order's terms. Raises TypeError for a float, ValueError for a bad value."""
-        message = OrderTerms(**self._in_api_units(qty_decimals, scale))
+        message = OrderTerms(**self._in_api_units(NAMED_TERMS, qty_decimals, scale))
         if self.trail is not None:
             unit = TrailUnit.BASIS_POINTS if _is_in_points(self.trail) else TrailUnit.PRICE
             message.trail_unit = number(TrailUnit, unit)
@@ -53,17 +54,18 @@ class Terms(TermFields):
         Raises:
             TypeError, ValueError: as `order_terms`; also for terms that no replace changes.
         """
-        changeable = {term.name: term.option for term in NAMED_TERMS if term.replace}
-        given = self._in_api_units(qty_decimals, scale)
-        if given.keys() - changeable:
-            *first, last = changeable.values()
+        changeable = [term for term in NAMED_TERMS if term.replace]
+        if any(getattr(self, term.option) for term in NAMED_TERMS if not term.replace):
+            *first, last = (term.option for term in changeable)
             raise ValueError(f"a replace changes only {', '.join(first)} and {last}")
-        return ChangedTerms(**given)
+        return ChangedTerms(**self._in_api_units(changeable, qty_decimals, scale))
 
-    def _in_api_units(self, qty_decimals: int, scale: PriceScale) -> dict[str, Any]:
+    def _in_api_units(
+        self, terms: Iterable[Term], qty_decimals: int, scale: PriceScale
+    ) -> dict[str, Any]:
         return {
             term.name: _api_value(term, value, qty_decimals, scale)
-            for term in NAMED_TERMS
+            for term in terms
             if (value := getattr(self, term.option)) not in (None, getattr(Terms, term.option))
         }
 

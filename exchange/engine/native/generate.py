@@ -55,8 +55,7 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     enums.OrdStatus,
     enums.StpMode,
     enums.OrderFlag,
-    enums.TrailUnit,
-    enums.PegType,
+    *dict.fromkeys(term.choices for term in TERMS if term.unit is Unit.CHOICE),
     enums.Phase,
     enums.AssetClass,
     enums.InstrumentStatus,
@@ -98,7 +97,6 @@ _CONSTANTS = {
     "kFirstOfBuy": FIRST_OF_BUY,
     "kFirstOfSell": FIRST_OF_SELL,
     **{f"kRules{version}": version for version in range(RULES_8, NEWEST_RULES + 1)},
-    "kMoreFlags": MORE_FLAGS,
     "kNewestRules": NEWEST_RULES,
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
@@ -161,6 +159,7 @@ def generate() -> str:
     parts.extend(f"inline constexpr uint64_t {name} = {n}ull;" for name, n in _DURATIONS.items())
     fifths = ", ".join(map(str, margin.SCENARIO_FIFTHS))
     parts.append(f"inline constexpr int kScenarioFifths[] = {{{fifths}}};")
+    parts.append(f"inline constexpr uint32_t kMoreFlags[] = {{{', '.join(map(str, MORE_FLAGS))}}};")
     parts.append(_minor_units())
     parts.extend(_enum(kind) for kind in _ENUMS)
     done: dict[str, None] = {}

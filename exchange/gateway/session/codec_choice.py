@@ -36,6 +36,7 @@ def build_codec(name: str) -> OrderCodec:
         return PythonOrderCodec()
     if CODEC is None:
         raise OperatorFault(
-            "the native codec was built from other sources than those here: run `make setup`"
+            "the native codec was built from other sources than those here, or cannot be loaded "
+            "(an earlier warning then says why): run `make setup`"
         )
     return NativeOrderCodec()

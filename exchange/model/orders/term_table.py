@@ -14,24 +14,24 @@ from exchange.model.enums import OrderFlag, PegType, TrailUnit
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
-from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_11
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8, RULES_9, RULES_11
 
 
 class Unit(Enum):
-    """What a term counts: its type in the log and in protobuf, and its words in the API."""
+    """What a term counts: its type in the log and in protobuf, and its description in the API."""
 
     PRICE = "i64", "int64", "In price units."
     OFFSET = "i64", "int64", "In price units, signed."
-    TRAIL = "i64", "int64", "In price units or basis points, as trail_unit says."
+    TRAIL = "i64", "int64", "In price units or basis points, as trail_unit says."  # only `trail`
     QUANTITY = "i64", "int64", "In smallest units."
     CASH = "u128", "string", "A decimal amount."
     COUNT = "u32", "uint32", ""
     CHOICE = "u8", "enum", ""
-    SWITCH = "u8", "bool", ""  # no interface names one: declare a flag
+    SWITCH = "u8", "bool", ""  # internal only; use a Flag
     ID = "id", "string", ""
 
-    def __init__(self, layout: str, proto: str, words: str) -> None:
-        self.layout, self.proto, self.words = layout, proto, words
+    def __init__(self, layout: str, proto: str, description: str) -> None:
+        self.layout, self.proto, self.description = layout, proto, description
 
 
 class Term:
@@ -47,7 +47,7 @@ class Term:
         rest: in REST, which writes it in camel case.
         fix: its FIX tag; 0 = the gateway derives it from several tags.
         choices: the values of a CHOICE.
-        most: the largest number that a gateway admits; 0 = whatever the type holds.
+        maximum: the largest number that a gateway admits; 0 = whatever the type holds.
         since: the rules version that added it. Rows are in the order of the log's bytes.
     """
 
@@ -64,7 +64,7 @@ class Term:
         rest: str = "",
         fix: int = 0,
         choices: type[IntEnum] = IntEnum,
-        most: int = 0,
+        maximum: int = 0,
         since: int = RULES_8,
     ) -> None:
         self.name, self.unit, self.summary, self.details = name, unit, summary, details
@@ -72,7 +72,7 @@ class Term:
         self.option, self.rest = name if option is None else option, rest or name
         self.sim = self.option if unit is Unit.ID else name
         self.camel = name[0] + name.title().replace("_", "")[1:]
-        self.choices, self.most, self.since = choices, most, since
+        self.choices, self.maximum, self.since = choices, maximum, since
 
     def shown(self, value: Any, scale: PriceScale, qty_decimals: int) -> Any:
         """A value of the model or of the API in displayed units; a trail counts as a price."""
@@ -94,7 +94,8 @@ class Term:
 ALL_TERMS = (
     Term("stop_price", Unit.PRICE, 1, "Stop price.",
          "A trade at or beyond it triggers the stop. A trailing stop without one begins `trail`"
-         " away from the last trade, else from the reference price.",
+         " away from the last trade, else from the reference price. A replace changes it while the"
+         " stop waits.",
          replace=1, option="stop", fix=99),
     Term("trail", Unit.TRAIL, 2, "Distance of a trailing stop from the best price since entry.",
          "A replace keeps its unit.", replace=2, rest="trail_amount"),
@@ -131,7 +132,7 @@ ALL_TERMS = (
 )
 # fmt: on
 TERMS = tuple(term for term in ALL_TERMS if term.proto)
-CHANGED_TERMS = tuple(term for term in ALL_TERMS if term.replace)
+REPLACE_TERMS = tuple(term for term in ALL_TERMS if term.replace)
 NAMED_TERMS = tuple(term for term in TERMS if term.option)
 
 
@@ -141,6 +142,7 @@ class Flag(NamedTuple):
     Attributes:
         option: in scenarios, and in `exctl` if there is a `summary`.
         fix: its code in ExecInst (18).
+        since: for a bit from 65536 on, the rules version that added it.
     """
 
     bit: OrderFlag
@@ -148,6 +150,7 @@ class Flag(NamedTuple):
     rest: str = ""
     summary: str = ""
     fix: str = ""
+    since: int = RULES_8
 
 
 # fmt: off
@@ -170,6 +173,10 @@ FLAGS = (
     Flag(OrderFlag.TRIGGER_ON_INDEX, "on_index", "trigger_on_index"),
 )
 # fmt: on
-FIRST_FLAGS = 0xFFFF
+LOW_FLAGS = 0xFFFF
 """The bits that an order's `flags` hold in the log. Later ones are its term `more_flags`."""
-MORE_FLAGS = sum(OrderFlag) & ~FIRST_FLAGS
+MORE_FLAGS = [
+    sum(flag.bit for flag in FLAGS if flag.since <= version) & ~LOW_FLAGS
+    for version in range(NEWEST_RULES + 1)
+]
+"""The bits of `more_flags` that each rules version knows."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import cache
 
 import msgspec
 
@@ -11,9 +12,29 @@ from exchange.model.command import Command, CommandKind
 from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import PutRecord
 from exchange.model.venue.venue_settings import EDITION
-from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10, ActivateRules
+from exchange.model.versions.rules_version import (
+    NEWEST_RULES,
+    RULES_10,
+    ActivateRules,
+    rules_needed,
+)
 from exchange.model.wire.codec import command_kinds, extended_kinds
+from exchange.model.wire.records import COMMANDS, RECORD_VERSION
 from exchange.rpc.translate.newer_rules import refuse_newer_kind
+
+
+@cache
+def _newer_heads(version: int) -> list[bytes]:
+    """Kind and record version of the commands that may need rules after `version`, 10 or later.
+
+    Searching a body for these bytes is far quicker than splitting it into records.
+    """
+    return [
+        bytes((kind, RECORD_VERSION))
+        for kind, layout in (COMMANDS.items() if version < NEWEST_RULES else ())
+        if max(rules_needed(kind), layout.extended_since) > version
+        or kind == CommandKind.ACTIVATE_RULES
+    ]
 
 
 class ActiveRules:
@@ -63,7 +84,7 @@ class ActiveRules:
 
     def admit(self, body: bytes) -> None:
         """Raise ClientFault for commands that the active version, or a peer, cannot apply."""
-        if self.version == NEWEST_RULES:
+        if self.version >= RULES_10 and not any(map(body.__contains__, _newer_heads(self.version))):
             return
         kinds = command_kinds(body)
         for kind in kinds:

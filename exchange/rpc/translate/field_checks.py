@@ -11,7 +11,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import is_number_of
-from exchange.model.orders.term_table import FIRST_FLAGS, MORE_FLAGS
+from exchange.model.orders.term_table import LOW_FLAGS, MORE_FLAGS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.units import (
     CL_ORD_ID_MAX,
@@ -22,7 +22,7 @@ from exchange.model.units import (
     TIMESTAMP_MAX_NS,
 )
 
-FLAGS_MAX = FIRST_FLAGS | MORE_FLAGS
+FLAGS_MAX = LOW_FLAGS | MORE_FLAGS[-1]
 
 STRING_BYTES_MAX = 1024
 """No string that a request may hold is longer, not even a page token."""

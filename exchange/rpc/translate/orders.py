@@ -201,4 +201,4 @@ def _checked(term: Term, value: Any, field: str) -> int | str:
             value = cash_bound(value, field)
         case Unit.PRICE | Unit.TRAIL | Unit.QUANTITY:
             check.not_negative(value, field)
-    return check.at_most(int(value), term.most or value, field)
+    return check.at_most(int(value), term.maximum or value, field)

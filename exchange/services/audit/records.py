@@ -23,6 +23,7 @@ from exchange.model.money.margin import MarkChanged
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.term_table import TERMS, Unit
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.wire.records import EVENT_KIND
@@ -37,6 +38,7 @@ _RATES = (
     *("interest_rate", "interest_clamp", "funding_cap"),
     *("basis_cap", "price_band", "liquidation_fee"),
 )
+_TERM_UNITS = {term.name: term.unit for term in TERMS}
 _HIDDEN = frozenset({"value", "trades", "cum_notional"})  # a record's value may be a credential
 _SHOWN_IF_ZERO = frozenset({"engaged", "is_open", "restricted", "tripped", "collecting"})
 _ENUMS: dict[str, tuple[type[IntEnum], ...]] = {
@@ -164,13 +166,13 @@ def _record(values: dict[str, Any], directory: Directory) -> AuditRecord:
     def shown(name: str, value: Any) -> Any:
         if name in WORDS:
             return WORDS[name].get(value, str(value))
-        if name == "flags" and "order_id" in values:
+        if name in {"flags", "more_flags"} and "order_id" in values:
             return enums.OrderFlag(value).name or value
         if name == "previous" and "phase" in values:
             return shown("phase", value)
-        if name.endswith("price"):
+        if name.endswith("price") or _TERM_UNITS.get(name) is Unit.PRICE:
             return lookups.price_text(directory, instrument, value)
-        if name.endswith("qty"):
+        if name.endswith("qty") or _TERM_UNITS.get(name) is Unit.QUANTITY:
             return lookups.qty_text(directory, instrument, value)
         if name.endswith(("_per_unit", "per_order")):
             return PriceScale(FIXED_FEE_DECIMALS).text(value)

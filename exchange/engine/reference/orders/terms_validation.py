@@ -147,6 +147,10 @@ def is_invalid_display_qty(instrument: Instrument, display_qty: int, order_qty: 
     return display_qty * TRANCHES_MAX < order_qty
 
 
+def _has_unknown_flags(t: Ticket) -> bool:
+    return bool(t.terms.more_flags & ~MORE_FLAGS[t.state.rules_version])
+
+
 def _stop_price_is_missing(t: Ticket) -> bool:
     if t.order.ord_type not in STOPS or t.terms.stop_price:
         return False
@@ -261,7 +265,7 @@ def _has_too_many(t: Ticket) -> bool:
 
 
 _TERMS_LADDER: tuple[tuple[Callable[[Ticket], bool], R], ...] = (
-    (lambda t: bool(t.terms.more_flags & ~MORE_FLAGS), R.INSTRUCTION_NOT_SUPPORTED),
+    (_has_unknown_flags, R.INSTRUCTION_NOT_SUPPORTED),
     (_trail_is_missing, R.TRAIL_REQUIRED),
     (_trail_is_not_allowed, R.TRAIL_NOT_ALLOWED),
     (_stop_price_is_missing, R.STOP_PRICE_REQUIRED),

@@ -14,7 +14,7 @@ from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
 from exchange.fix.tags import TERM_TAGS, Tag, named
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.term_table import FIRST_FLAGS, NAMED_TERMS, Term, Unit
+from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.values import (
     CAPACITIES,
@@ -305,8 +305,10 @@ def replace(
 
 
 def _is_kept(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:
-    before = getattr(old, term.name)  # a linked order may have had another id since
-    return bool(before if term.unit is Unit.ID else before == getattr(new, term.name))
+    before = getattr(old, term.name)
+    if term.unit is Unit.ID:  # the linked order's id may have changed
+        return bool(before)
+    return term.unit is not Unit.CASH and bool(before == getattr(new, term.name))
 
 
 def check_restated(
@@ -344,7 +346,7 @@ _TERMS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
 
 def is_plain(message: Message, order: LiveOrder) -> bool:
     """Whether a replace can be translated without the order's present terms."""
-    if any(FLAGS.get(code, 0) > FIRST_FLAGS for code in message.get(18, "").split()):
+    if any(FLAGS.get(code, 0) > LOW_FLAGS for code in message.get(18, "").split()):
         return False
     return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
 

@@ -6,8 +6,13 @@ import pytest
 
 from exchange.client import AsyncClient, ClientError, Terms
 from exchange.config.node_config import NodeConfig
+from exchange.errors import ClientFault
+from exchange.model.versions.rules_version import ActivateRules
+from exchange.model.wire.codec import encode_command
+from exchange.node.market import active_rules
 from exchange.node.market.active_rules import ActiveRules
 from tests.node_rig import STOCK, running, send
+from tests.recorder import buy, with_terms
 
 
 async def test_new_commands_and_order_fields_wait_for_the_upgrade(tmp_path, monkeypatch):
@@ -25,3 +30,16 @@ async def test_new_commands_and_order_fields_wait_for_the_upgrade(tmp_path, monk
         await ops.upgrade_rules()
         assert (await ops.set_id_window(recent=5)).window.recent == 5
         assert (await member.submit_order("ABC", "buy", 0, terms=Terms(cash_qty="100"))).reports
+
+
+def test_version_10_refuses_newer_terms_without_splitting_plain_orders(monkeypatch):
+    rules, order = ActiveRules(10, peers=lambda: {"n2": 10}), buy(1, "a", 10, 100)
+    plain = encode_command(order)
+    rules.admit(plain + encode_command(with_terms(order, cash_qty=1)))
+
+    with pytest.raises(ClientFault, match="uses fields of rules version 11"):
+        rules.admit(plain + encode_command(with_terms(order, more_flags=1 << 16)))
+    with pytest.raises(ClientFault, match="n2 supports only version 10"):
+        rules.admit(plain + encode_command(ActivateRules(11, "r", "op")))
+    monkeypatch.delattr(active_rules, "command_kinds")
+    rules.admit(plain * 3)

@@ -78,7 +78,7 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   int type = o.ord_type;
   bool immediate = o.time_in_force == TimeInForce::IOC_ || o.time_in_force == TimeInForce::FOK_;
   bool stops = is_stop(type), trails = is_trailing(type), pegged = type == OrdType::PEGGED_;
-  if (t.more_flags & ~kMoreFlags) return R::INSTRUCTION_NOT_SUPPORTED_;
+  if (t.more_flags & ~kMoreFlags[s.rules_version]) return R::INSTRUCTION_NOT_SUPPORTED_;
   if (trails && !t.trail) return R::TRAIL_REQUIRED_;
   if (!trails && (t.trail || t.trail_unit)) return R::TRAIL_NOT_ALLOWED_;
   if (stops && !t.stop_price && (!trails || !l.mark())) return R::STOP_PRICE_REQUIRED_;

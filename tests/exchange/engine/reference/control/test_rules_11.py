@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.model.enums import OrderFlag
 from exchange.model.event import CommandIgnored
+from exchange.model.orders.term_table import FLAGS, MORE_FLAGS
 from exchange.model.reject import RejectReason as R
 from exchange.model.versions.rules_version import RULES_10, RULES_11, ActivateRules
 from exchange.model.wire.codec import encode_command, extended_kinds
@@ -29,7 +31,14 @@ def test_more_flags_are_read_from_version_11_and_must_be_known(engine):
     assert desk.send(order)[0].reason == R.INSTRUCTION_NOT_SUPPORTED
 
 
+def test_the_flags_of_each_rules_version():
+    """Those of a released version never change: its logs must replay the same."""
+    assert MORE_FLAGS[8:] == [0, 0, 0, 0]
+    assert {flag.bit for flag in FLAGS} == set(OrderFlag) - {OrderFlag.PRICE_SCALED}
+
+
 def test_each_extension_of_the_terms_follows_the_one_before():
+    """The bytes of a released rules version never change."""
     plain = encode_command(with_terms(ORDER, min_qty=1))
     cash = encode_command(with_terms(ORDER, min_qty=1, cash_qty=2))
     flagged = encode_command(with_terms(ORDER, min_qty=1, more_flags=1 << 16))
