@@ -181,6 +181,7 @@ MOVED = {
     "exchange.client.transport.caller:PAGE_SIZE": "exchange.client.calls.generic",
     "exchange.cluster.steering": "exchange.node.cluster.operator_actions",
     "exchange.config:MEMBER_RATE Positive": "exchange.config.node_config",
+    "exchange.engine.build:OLD": "exchange.native.built_from",
     "exchange.engine.reference.aftermath": "exchange.engine.reference.orders.triggers",
     "exchange.engine.reference.book:Bbo Book BookSide Level": ".book.order_book",
     "exchange.engine.reference.changed_terms:change_terms refuse_changed_terms": ".orders.replace",
@@ -275,6 +276,7 @@ MOVED = {
         _NAMESPACES
     ),
     "exchange.model.shards:SUB_ACCOUNTS SYMBOLS": _NAMESPACES,
+    "exchange.model.batches.event_scan:OLD": "exchange.native.built_from",
     "exchange.model.built_from": "exchange.native.built_from",
     "exchange.model.native": "exchange.native",
     "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node": ".node.composition",
@@ -370,6 +372,7 @@ MOVED = {
     "exchange.services.web.http.guard": "exchange.services.web.guard",
     "exchange.services.web.http.proxies": "exchange.services.web.proxies",
     "exchange.services.web.market.order_entry:BATCH_MAX IDLE_S": ".key_session",
+    "exchange.services.web.market.order_requests:Count": "exchange.services.web.decoding",
     "exchange.services.web.problems:invalid": "exchange.errors",
     "exchange.services.web.routes.accounts:FillFilter FillPage list_fills": ".order_history",
     "exchange.services.web.routes.identity:install": "exchange.services.web.routes.callbacks",

@@ -182,6 +182,8 @@ class MarginCourse(AssetCourse):
         ts_ns, records = super().entry()
         if self._entries == self._activation:
             records = (encode_command(ActivateRules(RULES_10, "upgrade", "op")), *records)
+        elif self._activation and self._entries == self._activation + 100:
+            records = (encode_command(ActivateRules(NEWEST_RULES, "upgrade again", "op")), *records)
         return Entry(ts_ns, records)
 
 

@@ -26,9 +26,9 @@ def _term_option(term: Term) -> Decorated:
     forms: dict[Unit, dict[str, Any]] = {
         Unit.TRAIL: {"metavar": "PRICE|NNbp"},
         Unit.QUANTITY: {"metavar": "QTY"},
-        Unit.ID: {"metavar": "ID"},
+        Unit.ID: {"metavar": "ID", "default": "" if term.option == "oco" else None},
         Unit.CASH: {"type": NUMBER},
-        Unit.COUNT: {"type": Whole(0)},
+        Unit.COUNT: {"type": Whole(0), "default": 0},
         Unit.CHOICE: {"type": _choice(term.choices)},
     }
     form = forms.get(term.unit, {"metavar": "PRICE"})

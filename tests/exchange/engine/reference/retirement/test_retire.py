@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.engine.reference.snapshot.canonical import decode_state
 from exchange.model import event as e
 from exchange.model.command import CancelOrder, CloseSession, EpochStarted, OpenSession
 from exchange.model.enums import OrdStatus, TimeInForce
@@ -206,7 +207,7 @@ def test_a_nodes_log_keeps_rules_8_until_activation_and_loses_nothing_by_it(empt
     venue.open_market()
     venue.send(buy(1, "b", 10, 1000), sell(2, "s", 10, 1000))
     assert venue.window(recent=4) == [e.CommandIgnored(91, "unknown command kind 91 version 1")]
-    assert venue.send(ActivateRules(11, "x", "op"))[0].reason == RejectReason.INVALID_FIELD
+    assert venue.send(ActivateRules(99, "x", "op"))[0].reason == RejectReason.INVALID_FIELD
     venue.later(1)
     assert venue.send(ActivateRules(9, "y", "op"))[1] == RulesActivated(9, 8)
     venue.window(recent=4)
@@ -217,3 +218,16 @@ def test_a_nodes_log_keeps_rules_8_until_activation_and_loses_nothing_by_it(empt
     venue.end_day()
     usage = venue.engine.usage()
     assert (usage.orders, usage.full_ids, usage.retired_ids, usage.trades) == (0, 0, 0, 0)
+
+
+def test_ids_retired_under_rules_10_keep_their_keys_under_rules_11(empty):
+    empty.start_under(10)
+    empty.open_market()
+    empty.window(recent=4)
+    empty.churn(10)
+    empty.later(400)
+    assert empty.engine.usage().retired_ids
+
+    empty.send(ActivateRules(11, "y", "op"))
+
+    assert not decode_state(empty.engine.snapshot()).retired.former_keys_before
