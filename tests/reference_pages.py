@@ -128,9 +128,9 @@ def _namespace_notes():
 def records_page():
     notes = _namespace_notes()
     on_a_full_disk = {
-        namespaces.FULL_PUT: "write",
-        namespaces.FULL_STOP: "write that serves a stop",
-        namespaces.FULL_DELETE: "delete",
+        namespaces.DISK_FULL_PUT: "write",
+        namespaces.DISK_FULL_STOP: "write that serves a stop",
+        namespaces.DISK_FULL_DELETE: "delete",
     }
     head = "Namespace,Owner,Version,Mirrored,Passes a full disk,Backup cut,If unreadable,Notes"
     rows = [

@@ -25,9 +25,9 @@ class Trait(Flag):
 
     MIRRORED = auto()  # copied from the home shard to all others, in the order of the rows
     IN_CUT = auto()  # the backup of a sharded venue is cut before an effect that lacks its cause
-    FULL_PUT = auto()  # every write passes the disk reserve: it is part of a stop, logon or upkeep
-    FULL_STOP = auto()  # a write passes it if `risk_reducing.py` finds that it serves a stop
-    FULL_DELETE = auto()  # every deletion passes it
+    DISK_FULL_PUT = auto()  # every write passes the disk reserve: for a stop, logon or upkeep
+    DISK_FULL_STOP = auto()  # a write passes it if `risk_reducing.py` finds that it serves a stop
+    DISK_FULL_DELETE = auto()  # every deletion passes it
 
 
 class Namespace(NamedTuple):
@@ -40,8 +40,8 @@ class Namespace(NamedTuple):
 
 
 REFUSED, CLOSED, STOPS, SKIPPED, OPAQUE = IfUnreadable
-MIRRORED, IN_CUT, FULL_PUT, FULL_STOP, FULL_DELETE = Trait
-_NONE, _REVOCABLE = Trait(0), MIRRORED | FULL_STOP | FULL_DELETE
+MIRRORED, IN_CUT, DISK_FULL_PUT, DISK_FULL_STOP, DISK_FULL_DELETE = Trait
+_NONE, _REVOCABLE = Trait(0), MIRRORED | DISK_FULL_STOP | DISK_FULL_DELETE
 REGISTRY: dict[str, Namespace] = {}
 
 
@@ -63,10 +63,10 @@ def with_trait(trait: Trait) -> tuple[str, ...]:
 MAP = _add("shard.map", "node", REFUSED, MIRRORED | IN_CUT)
 SYMBOLS = _add("shard.symbol", "node", REFUSED, MIRRORED | IN_CUT)
 SELF = _add("shard.self", "node", REFUSED, IN_CUT)
-CONTROLS = _add("shard.control", "node", REFUSED, FULL_PUT)
+CONTROLS = _add("shard.control", "node", REFUSED, DISK_FULL_PUT)
 """The last market-wide halt or kill switch of each scope. Repeating the command replaces it."""
-COPIED = _add("shard.copied", "mirror", CLOSED, FULL_PUT)
-COMPARED = _add("shard.compared", "mirror", REFUSED, FULL_PUT)
+COPIED = _add("shard.copied", "mirror", CLOSED, DISK_FULL_PUT)
+COMPARED = _add("shard.compared", "mirror", REFUSED, DISK_FULL_PUT)
 """On the home shard, by shard: the newest fork of home since which their accounts were compared."""
 TAKING_BACK = _add("shard.taking-back", "mirror", STOPS)
 """On the home shard, while it gets lost accounts back from a shard: how many it had kept."""
@@ -95,13 +95,13 @@ USERS = _add("auth.user", "identity", REFUSED, _REVOCABLE)
 SUB_ACCOUNTS = _add("auth.sub_accounts", "identity", REFUSED, MIRRORED)
 KEYS = _add("auth.key", "identity", REFUSED, _REVOCABLE)
 SESSIONS = _add("auth.session", "identity", REFUSED, _REVOCABLE)
-INVITATIONS = _add("auth.invitation", "identity", REFUSED, FULL_DELETE)
+INVITATIONS = _add("auth.invitation", "identity", REFUSED, DISK_FULL_DELETE)
 APPROVALS = _add("auth.approval", "identity", REFUSED)
-INHERITED = _add("auth.inherited_stops", "node", REFUSED, FULL_PUT)
+INHERITED = _add("auth.inherited_stops", "node", REFUSED, DISK_FULL_PUT)
 """True under the key of a stop, restriction or runaway limit that came from the main account."""
 POLICIES = _add("auth.policy", "node", CLOSED, MIRRORED)
 """Admins change these only by their RPCs, each of which also repairs its record."""
-GATES = _add("kyc.status", "identity", CLOSED, MIRRORED | FULL_STOP)
+GATES = _add("kyc.status", "identity", CLOSED, MIRRORED | DISK_FULL_STOP)
 """If unreadable, the account cannot withdraw and is suspended, until `exctl kyc decide`."""
 PARTIES = _add("parties", "identity", OPAQUE, MIRRORED)
 """Says whether the identity service holds party data. The data itself is not in the log."""
@@ -113,27 +113,27 @@ refused, and no service process starts."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
 """If unreadable, lists of earlier trades and ledger entries are refused, and order reports show the
 next terms. Delete it: a rewrite would extend the terms to the time of the rewrite."""
-OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, FULL_PUT)
+OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
-SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, FULL_PUT)
+SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, DISK_FULL_PUT)
 """Lists each member's session scopes, under `MEMBER_ID/SCOPE`."""
-LEASES = _add("runtime.lease", "node", CLOSED, FULL_PUT | FULL_DELETE)
+LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
-CONSUMERS = _add("runtime.consumer", "node", CLOSED, FULL_PUT | FULL_DELETE)
+CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """Positions, which let retention free space. An unreadable one keeps every event."""
 REBUILDS = _add("runtime.rebuild", "exctl", OPAQUE)
-KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, FULL_PUT)
+KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, DISK_FULL_PUT)
 """The destination of the sink's position. If unreadable, a new copy may start at event 1."""
 
-PARENTS = _add("algos.parents", "algos", STOPS, FULL_STOP)
+PARENTS = _add("algos.parents", "algos", STOPS, DISK_FULL_STOP)
 DESIGNATIONS = _add("algos.designations", "algos", STOPS)
-BREACHES = _add("algos.breaches", "algos", CLOSED, FULL_PUT)
+BREACHES = _add("algos.breaches", "algos", CLOSED, DISK_FULL_PUT)
 """If unreadable, the hosted maker does not quote."""
 CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
 """Each shard's rules version. No event says under which one a market started."""
-ASSETS = _add("funding.asset", "funding", REFUSED, FULL_STOP)
-MARKS = _add("funding.mark", "funding", STOPS, FULL_STOP)
+ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
+MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)
 ADJUSTMENTS = _add("marketdata.adjustment", "marketdata", SKIPPED)
 """If unreadable, adjusted candles and history are refused. Each write adjusts the trades so far."""
@@ -142,9 +142,9 @@ OWNERS = _add("surveillance.owners", "surveillance", SKIPPED)
 INSIDERS = _add("surveillance.insiders", "surveillance", SKIPPED)
 ISSUER_NEWS = _add("surveillance.announcements", "surveillance", SKIPPED)
 ANNOUNCEMENTS = _add("announcement", "web", SKIPPED)
-COUNTDOWNS = _add("web.countdown", "web", CLOSED, FULL_PUT | FULL_DELETE)
+COUNTDOWNS = _add("web.countdown", "web", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as run out, so the orders are canceled."""
-LISTEN_KEYS = _add("web.listen_key", "web", SKIPPED, FULL_DELETE)
+LISTEN_KEYS = _add("web.listen_key", "web", SKIPPED, DISK_FULL_DELETE)
 ORDER_LISTS = _add("web.order_list", "web", SKIPPED)
 
 SETTINGS = _add("venue.settings", "exctl", REFUSED)

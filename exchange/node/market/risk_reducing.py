@@ -10,9 +10,9 @@ from exchange.model.enums import Standing
 from exchange.model.money.payments import AssetTerms
 from exchange.model.store.namespaces import (
     ASSETS,
-    FULL_DELETE,
-    FULL_PUT,
-    FULL_STOP,
+    DISK_FULL_DELETE,
+    DISK_FULL_PUT,
+    DISK_FULL_STOP,
     GATES,
     KEYS,
     MARKS,
@@ -51,12 +51,12 @@ def _passes(command: Command, records: Records) -> bool:
         case UpdateMember(standing=standing) | UpdateAccount(standing=standing):
             return standing == Standing.DISABLED
         case DeleteRecord(namespace=namespace):
-            return FULL_DELETE in declared(namespace).traits
-        case PutRecord(namespace=namespace) if FULL_STOP in declared(namespace).traits:
+            return DISK_FULL_DELETE in declared(namespace).traits
+        case PutRecord(namespace=namespace) if DISK_FULL_STOP in declared(namespace).traits:
             with suppress(UnreadableRecord):
                 return _serves_a_stop(command, records)
         case PutRecord(namespace=namespace):
-            return FULL_PUT in declared(namespace).traits
+            return DISK_FULL_PUT in declared(namespace).traits
     return False
 
 

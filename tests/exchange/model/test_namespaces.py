@@ -111,7 +111,9 @@ def test_released_namespaces_stay_as_plain_strings_with_known_owners():
 
 
 def test_these_pass_a_full_disk_if_they_serve_a_stop():
-    assert set(namespaces.with_trait(namespaces.FULL_STOP)) == set(STOPPED_ON_A_FULL_DISK.split())
+    assert set(namespaces.with_trait(namespaces.DISK_FULL_STOP)) == set(
+        STOPPED_ON_A_FULL_DISK.split()
+    )
 
 
 def passing(command):
