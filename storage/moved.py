@@ -265,6 +265,7 @@ MOVED = {
     "exchange.market.late_fold": "exchange.node.market.deferred_feeds",
     "exchange.model.former_terms:NAMESPACE": f"{_NAMESPACES}:FORMER_TERMS",
     "exchange.model.histories:NAMESPACE": f"{_NAMESPACES}:HISTORIES",
+    "exchange.model.histories:continues": "exchange.model.batches.batch",
     "exchange.model.histories:forks": "exchange.feeds.refdata.records",
     "exchange.model.identity:SESSION_SCOPES": _NAMESPACES,
     "exchange.model.payments:ASSETS": _NAMESPACES,

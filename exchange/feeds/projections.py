@@ -22,7 +22,7 @@ from exchange.feeds.readers.cadence import Cadence
 from exchange.feeds.readers.event_feed import EventFeed
 from exchange.feeds.readers.read_scheduler import Turns
 from exchange.feeds.refdata.directory import Directory
-from exchange.feeds.refdata.records import forks
+from exchange.feeds.refdata.records import forks, unreadable_forks
 from exchange.model.batches.batch import EventBatch
 
 
@@ -52,7 +52,7 @@ class Projections:
             self.indications,
         )
         self.directory.load(engine)
-        history.forks = forks(self.directory.records)
+        self._follow_forks()
         self.books.load(engine)
         self.trading_status.load(engine)
         self.indications.load(engine)
@@ -63,11 +63,18 @@ class Projections:
         self.books.on_batch(batch)
         self.trading_status.on_batch(batch)
         self.history.on_batch(batch)
+        if self._record_changes != self.directory.records.changes:
+            self._follow_forks()
         self.events.notify()
         self.executions.on_batch(batch)
         self.trades.on_batch(batch)
         self.indications.on_batch(batch)
         self.risk_notices.on_batch(batch)
+
+    def _follow_forks(self) -> None:
+        records, history = self.directory.records, self.history
+        history.forks, history.unreadable_forks = forks(records), unreadable_forks(records)
+        self._record_changes: int = records.changes
 
     def close(self) -> None:
         """End all subscriptions."""

@@ -28,6 +28,7 @@ from exchange.feeds.index.perpetual_keys import PerpetualKeys
 from exchange.feeds.index.ports import EventStore, MakeRecord, R
 from exchange.feeds.index.unwritten import Unwritten
 from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.batches.packed_batch import pack, unpack
@@ -84,6 +85,8 @@ class History(Generic[R]):
     Attributes:
         forks: of the market, oldest first. In the store, the batch that starts a history also
             spans the gap before it, so the stored ranges stay contiguous.
+        unreadable_forks: why others are missing from `forks`, by `first_seq`. `Projections`
+            replaces both together.
         groups_keys: whether keys may share a record (`index_groups.py`).
     """
 
@@ -106,6 +109,7 @@ class History(Generic[R]):
         self._begins_at = 1
         self.last_seq = store.last_seq
         self.forks: list[Fork] = []
+        self.unreadable_forks: dict[int, str] = {}
         self.groups_keys = False
 
     @property
@@ -113,12 +117,29 @@ class History(Generic[R]):
         """Oldest event that can still be read."""
         return self._store.first_seq or self._begins_at
 
+    @property
+    def fork_starts(self) -> list[int]:
+        """The first event after each fork, readable or not."""
+        return [*(fork.first_seq for fork in self.forks), *self.unreadable_forks]
+
+    def require_forks(self, seq: int) -> None:
+        """Raise UnreadableRecord if an unreadable fork has skipped numbers after the event."""
+        for first_seq, why in self.unreadable_forks.items():
+            if seq < first_seq - 1:
+                raise UnreadableRecord(why)
+
+    def refuse_lost(self, seq: int) -> None:
+        """Refuse a reader whose last event was lost at a fork, or may be at an unreadable one."""
+        self.require_forks(seq)
+        if fork := fork_of(self.forks, seq):
+            raise HistoryDiverged(seq + 1, self.first_seq, self.last_seq, fork)
+
     def refuse_start(self, seq: int) -> None:
-        """Raise HistoryGone if `seq` is pruned, to come or after a lost event; 0 = from now."""
-        if fork := fork_of(self.forks, seq - 1):
-            raise HistoryDiverged(seq, self.first_seq, self.last_seq, fork)
-        if seq and not self.first_seq <= seq <= self.last_seq + 1:
-            raise HistoryGone(seq, self.first_seq, self.last_seq)
+        """As `refuse_lost`, and raise HistoryGone if `seq` is pruned or to come; 0 = from now."""
+        if seq:
+            self.refuse_lost(seq - 1)
+            if not self.first_seq <= seq <= self.last_seq + 1:
+                raise HistoryGone(seq, self.first_seq, self.last_seq)
 
     def begin_at(self, next_seq: int) -> None:
         """The log before `next_seq` is not here: a snapshot stands for it. Before `start`.
@@ -146,8 +167,6 @@ class History(Generic[R]):
     def on_batch(self, batch: EventBatch) -> None:
         """Take the next batch; it reaches the store later."""
         if batch.head.event_count:
-            if fork := batch.fork:
-                self.forks = [*self.forks, fork]
             self.perpetuals.note(batch)
             self._unwritten.add(batch)
             self._backlog_bytes += len(batch.raw)

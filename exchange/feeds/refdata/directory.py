@@ -211,11 +211,15 @@ class Directory:
         return self.versions.at(instrument_id, seq) or self._instruments.get(instrument_id)
 
     def require_terms(self, instrument_id: int, seq: int) -> None:
-        """Raise UnreadableRecord if the record of an instrument's terms at an event is lost."""
+        """Raise UnreadableRecord if the record of an instrument's terms at an event is lost.
+
+        Instrument 0 stands for any: a former symbol is unknown without its record.
+        """
 
         def ends_later(key: str) -> bool:
             number, _, end = key.partition(".")
-            return number == str(instrument_id) and end.isdecimal() and seq <= int(end)
+            is_its = not instrument_id or number == str(instrument_id)
+            return is_its and end.isdecimal() and seq <= int(end)
 
         self.records.require(FORMER_TERMS, ends_later)
 

@@ -20,6 +20,12 @@ Decode = Callable[[str, bytes], T]
 _VERSION_BYTES = 8
 """Version and value share one object: fewer cache misses, and no work for the garbage collector."""
 
+_FIX = "`exctl record put` replaces a record, and `exctl record delete` removes it"
+_FORK_FIX = (
+    "Without it, readers never learn of lost events. Copy the fork from the event whose seq is the "
+    "key, or from a backup, with `exctl record put`: see docs/internals/formats.md"
+)
+
 
 class UnreadableRecord(ClientFault):
     """A record exists but is damaged or of an unknown version. What depends on it is refused."""
@@ -34,7 +40,7 @@ def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
     try:
         return decode_stored(what, value, kind, "it must be replaced", newest)
     except Unreadable as error:
-        fix = "`exctl record put` replaces a record, and `exctl record delete` removes it"
+        fix = _FORK_FIX if namespace == HISTORIES else _FIX
         raise UnreadableRecord(f"{error}. {fix}") from error
 
 
@@ -149,14 +155,23 @@ class Records:
 
 def forks(records: Records) -> list[Fork]:
     """The readable forks that lead to the present history, oldest first."""
-    return records.values(HISTORIES, Fork)
+    found = (records.decoded_or(HISTORIES, key, Fork, None) for key, _ in records.items(HISTORIES))
+    return [fork for fork in found if fork]
 
 
-def require_forks(records: Records, seq: int = 0) -> None:
-    """Raise UnreadableRecord if an unreadable fork may have lost the event `seq`."""
-    records.require(
-        HISTORIES, lambda key: key.isdecimal() and seq < int(key) <= records.version(HISTORIES, key)
-    )
+def unreadable_forks(records: Records) -> dict[int, str]:
+    """Why the other forks cannot be read, by `first_seq`. A stray key names no fork."""
+    return {
+        int(key): why
+        for (space, key), why in records.unreadable.items()
+        if space == HISTORIES and key.isdecimal() and 0 < int(key) <= records.version(space, key)
+    }
+
+
+def require_forks(records: Records) -> None:
+    """Raise UnreadableRecord unless `forks` is complete."""
+    for why in unreadable_forks(records).values():
+        raise UnreadableRecord(why)
 
 
 def _unpack(packed: bytes) -> Record:

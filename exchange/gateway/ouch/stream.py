@@ -80,7 +80,7 @@ class Stream:
         found = core.directory.records.decoded_or(NAMESPACE, self._key, Session, gone) or gone
         kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= core.first_seq]
         resumes = bool(login.session) or login.sequence > 1
-        history = max((fork.first_seq for fork in core.feeds.history.forks), default=0)
+        history = max(core.feeds.history.fork_starts, default=0)
         goes_on = bool(kept) and found.history == history
         if resumes and not (goes_on and login.session.upper() in {"", found.name}):
             raise ClientFault(

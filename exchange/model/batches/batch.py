@@ -99,6 +99,11 @@ class EventBatch:
         return self._by_command
 
 
+def continues(last_seq: int, batch: EventBatch) -> bool:
+    """Whether a batch is the next one after an event."""
+    return batch.previous_seq == last_seq
+
+
 def raws_of(batches: Sequence[EventBatch]) -> tuple[bytes, ...]:
     """The bytes of each batch, as native code takes a page."""
     return tuple(map(attrgetter("raw"), batches))

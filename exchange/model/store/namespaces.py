@@ -107,12 +107,14 @@ PARTIES = _add("parties", "identity", OPAQUE, MIRRORED)
 """Says whether the identity service holds party data. The data itself is not in the log."""
 BROKER_LIMITS = _add("identity.broker_limits", "identity", REFUSED)
 
-HISTORIES = _add("history", "node", SKIPPED)
-"""Each Fork, under its `first_seq` in 20 digits. If unreadable, event streams from before it are
-refused, and no service process starts."""
+HISTORIES = _add("history", "node", CLOSED)
+"""Each Fork, under its `first_seq` in 20 digits. If unreadable, event, execution and trade
+streams from before it are refused, retention waits for consumers from before it, `cluster.given_up`
+starts no history, and no service process starts. Never delete it."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
-"""If unreadable, lists of earlier trades and ledger entries are refused, and order reports show the
-next terms. Delete it: a rewrite would extend the terms to the time of the rewrite."""
+"""If unreadable, earlier trades are refused in lists, streams and FIX trade capture, and so are
+ledger entries. Order reports and Kafka records show the next terms. Delete it: a rewrite would
+extend the terms to the time of the rewrite."""
 OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
 SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, DISK_FULL_PUT)
@@ -130,13 +132,15 @@ DESIGNATIONS = _add("algos.designations", "algos", STOPS)
 BREACHES = _add("algos.breaches", "algos", CLOSED, DISK_FULL_PUT)
 """If unreadable, the hosted maker does not quote."""
 CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
+"""The last request of each type. An unreadable one also leaves a notice with its seq."""
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
 """Each shard's rules version. No event says under which one a market started."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)
 ADJUSTMENTS = _add("marketdata.adjustment", "marketdata", SKIPPED)
-"""If unreadable, adjusted candles and history are refused. Each write adjusts the trades so far."""
+"""Each write adjusts the trades so far. If unreadable, adjusted history is refused, and so are
+adjusted candles with earlier trades: of one instrument if the key starts with `instrument-ID/`."""
 CASE_STEPS = _add("surveillance.cases", "surveillance", REFUSED)
 OWNERS = _add("surveillance.owners", "surveillance", SKIPPED)
 INSIDERS = _add("surveillance.insiders", "surveillance", SKIPPED)

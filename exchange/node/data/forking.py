@@ -40,19 +40,24 @@ class Forking(NamedTuple):
     given_up: int = 0
 
     def first_commands(
-        self, started: EpochStarted, logged_epoch: int, rules_version: int, forks: Sequence[Fork]
+        self,
+        started: EpochStarted,
+        logged_epoch: int,
+        rules_version: int,
+        forks: Sequence[Fork] | None,
     ) -> list[Command]:
         """The first entry of a leadership, after a log that ends in `logged_epoch`.
 
         A restore and a promotion both skip PROMOTION_EPOCHS, so whoever leads first sees them, also
-        after a crash. Giving up a promoted node loses its log too.
+        after a crash. Giving up a promoted node loses its log too. `forks` is None while one is
+        unreadable, which may be the one that recorded `given_up`.
         """
         is_recovery = started.epoch - logged_epoch >= PROMOTION_EPOCHS
         is_halted = is_recovery and logged_epoch < self.halt_below()
         commands: list[Command] = [started]
         if is_halted:
             commands.append(Halt(0, 0, 0, f"{OPERATOR}-{started.epoch}", OPERATOR, HALT_REASON))
-        gave_up = self.given_up > max((fork.given_up for fork in forks), default=0)
+        gave_up = forks is not None and self.given_up > max((x.given_up for x in forks), default=0)
         if (is_recovery or gave_up) and rules_version >= RULES_10:
             commands.insert(0, StartHistory(int(is_halted), self.given_up))
         return commands

@@ -69,7 +69,7 @@ from exchange.sequencer.sequencer import Bounds, Sequencer
 from exchange.sequencer.submission import Submission
 
 T = TypeVar("T")
-FirstCommands = Callable[[EpochStarted, int, int, list[Fork]], list[Command]]
+FirstCommands = Callable[[EpochStarted, int, int, list[Fork] | None], list[Command]]
 """As `Forking.first_commands`."""
 
 _EMERGENCY = kinds_of(EmergencyClosed)
@@ -486,7 +486,8 @@ class MarketCore:
                 decode_entry_head(self._log.read(last)).epoch if is_kept else self._engine.epoch
             )
             rules = self._engine.rules_version
-            commands = self._first_commands(started, logged, rules, self._history.forks)
+            forks = None if self._history.unreadable_forks else self._history.forks
+            commands = self._first_commands(started, logged, rules, forks)
             if self.directory.shards.own and any(isinstance(one, Halt) for one in commands):
                 now = b"%d" % time.time_ns()
                 commands.append(PutRecord(ANY_VERSION, SELF, HALTED_KEY, now, f"halt-{epoch}", ""))

@@ -21,6 +21,7 @@ from typing import Any, Final, ParamSpec, TypeVar
 
 from exchange.config.node_config import RetentionConfig
 from exchange.feeds.index.history import History
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.node.data.retention import first_kept, held_for_consumers
 from exchange.sequencer.ports import ReplicatedLog
 from storage.archive import ArchiveChild, ArchiveError, expire
@@ -117,6 +118,8 @@ class Pruner:
             except (ArchiveError, CorruptionError) as error:
                 log.warning("the log keeps its old entries: %s", error)
                 self._report(f"the log cannot be kept within [retention]: {error}")
+            except UnreadableRecord as error:
+                self._report(f"the log is kept for a consumer from before a fork: {error}")
             except Exception as error:  # outermost: of this task; a failed write stops the node
                 self._on_fault(error)
                 return
@@ -129,13 +132,11 @@ class Pruner:
         """Remove what is beyond the limits and may go."""
         self._held_at = 0
         kept = await self._do(first_kept, self._data, self._limits)
+        positions = dict(self._consumers())
+        for seq in positions.values():  # without its fork, a gap would count as events
+            self._history.require_forks(seq)
         kept, self._consumer_alarm = await self._do(
-            held_for_consumers,
-            self._data,
-            self._limits,
-            kept,
-            dict(self._consumers()),
-            self._history.forks,
+            held_for_consumers, self._data, self._limits, kept, positions, self._history.forks
         )
         while self._log.first_index < kept:
             stop = await self._do(self._archive.write, kept)

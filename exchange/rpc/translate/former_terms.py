@@ -32,6 +32,8 @@ def marking(
     """A stream's encoder, with the marks. Only events before the last change cost extra."""
 
     def marked(excerpt: Excerpt, directory: Directory) -> bytes:
+        if response is SubscribeTradesResponse:  # refusing reports would end trading sessions
+            directory.require_terms(excerpt.owner_id, excerpt.first_seq)
         raw = encode(excerpt, directory)
         if excerpt.first_seq >= directory.versions.changed_seq:
             return raw

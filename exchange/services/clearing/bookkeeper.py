@@ -232,6 +232,8 @@ class Bookkeeper:
 
         if due or time.monotonic() - self._saved_at > IDLE_SAVE_S:
             await self._write(change, goal)
+        while self._books and self._books.skipped:
+            await self.ctx.notice(self._books.skipped.pop(0))
         self.positions = goal
         await self._notify()
 

@@ -61,7 +61,11 @@ def apply(books: Books, name: str, value: bytes) -> None:
     """Apply a logged request once, and store its outcome."""
     try:
         request = decode_request(name, value)
-    except UnreadableRecord:  # the bookkeeper watches the namespace
+    except UnreadableRecord:
+        books.skipped.append(
+            f"clearing request {name!r} at seq {books.cause[1]} is damaged or from a newer "
+            "release, and was not applied"
+        )
         return
     if request.request_id in books.exercises or books.history.request(request.request_id):
         return

@@ -226,6 +226,12 @@ class Tape:
         query = "SELECT * FROM prints WHERE instrument = ? AND seq > ? ORDER BY seq LIMIT ?"
         return [Print(*row) for row in self._db.execute(query, (number, after_seq, limit))]
 
+    def printed_ns(self, number: int, before_seq: int) -> int:
+        """The time of the last print before an event; 0 if none is kept."""
+        query = "SELECT ts_ns FROM prints WHERE instrument = ? AND seq < ? ORDER BY seq DESC"
+        row = self._db.execute(query + " LIMIT 1", (number, before_seq)).fetchone()
+        return row[0] if row else 0
+
     def prune(self, number: int, before_ns: int) -> int:
         """Drop old trades and one-second bars. Returns the newest sequence number dropped, or 0."""
         run = self._db.execute

@@ -137,9 +137,13 @@ class Context(Clients, Generic[C]):
 
     def instrument_at(self, symbol: str, venue_seq: int) -> Instrument | None:
         """The terms of a symbol at an event, whose number includes its shard's `id_base`."""
-        number = shard_number(venue_seq) if self.is_sharded else 0
-        shard = next((one for one in self.shards if one.number == number), self.home)
+        shard = self.shard_at(venue_seq)
         return shard.directory.named_at(symbol, venue_seq - shard.id_base)
+
+    def shard_at(self, venue_seq: int) -> Shard:
+        """The shard of an event, whose number includes that shard's `id_base`."""
+        number = shard_number(venue_seq) if self.is_sharded else 0
+        return next((one for one in self.shards if one.number == number), self.home)
 
     def shard_of(self, symbol: str) -> Shard:
         """The shard that trades a symbol; home for an unknown one."""

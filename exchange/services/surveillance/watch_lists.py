@@ -103,6 +103,20 @@ def _moment(column: str, text: str, order: str) -> int:
         raise invalid(column, str(fault)) from fault
 
 
+def watch(directory: Directory) -> None:
+    """Check the rows of all lists, now and as they change."""
+    directory.records.watch(SUB_ACCOUNTS, list[str])
+    for namespace in NAMESPACES.values():
+        directory.records.watch(namespace, Entry)
+
+
+def unreadable_row(directory: Directory) -> str:
+    """What is wrong with the first row of any list that cannot be read; "" if all can."""
+    watch(directory)
+    lists, found = {*NAMESPACES.values(), SUB_ACCOUNTS}, directory.records.unreadable
+    return next((why for (namespace, _), why in found.items() if namespace in lists), "")
+
+
 def entries(directory: Directory, name: str) -> list[Entry]:
     """The rows of a list."""
     return directory.records.values(NAMESPACES[name], Entry)

@@ -24,7 +24,6 @@ from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import InstrumentChanged, PhaseChanged
 from exchange.model.money.risk_event import EmergencyClosed
-from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Position, Shard
@@ -55,9 +54,7 @@ class Watcher:
     ) -> None:
         self._ctx, self.store, self.monitors, self._notifier = ctx, store, monitors, notifier
         self.busy, self._lists_changed = asyncio.Lock(), asyncio.Event()
-        ctx.records.watch(SUB_ACCOUNTS, list[str])
-        for namespace in _LISTS:
-            ctx.records.watch(namespace, watch_lists.Entry)
+        watch_lists.watch(ctx.directory)
 
     async def run(self) -> None:
         """Watch until cancelled."""

@@ -39,16 +39,16 @@ async def is_rejected(v, symbol="ABC"):
     return (await v.client("alice").submit_order(symbol, "buy", 1, "25")).is_rejected
 
 
-def alarm_of(v, service):
+def alarms_of(v, service):
     v.host.runners[service].status()
-    return v.context(service).alarms.get("unreadable", "")
+    return v.context(service).alarms
 
 
 async def swept(v):
     await v.caught_up()
     ctx = v.context("identity")
     await sweep(ctx, *ctx.stores, time.time())
-    return alarm_of(v, "identity")
+    return alarms_of(v, "identity").get("records", "")
 
 
 @pytest.mark.parametrize(

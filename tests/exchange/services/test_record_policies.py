@@ -3,22 +3,32 @@
 from __future__ import annotations
 
 import ast
+import asyncio
+import time
 from fractions import Fraction
 
+import msgspec
 import pytest
 
 from cli.framework.exit_codes import UNHEALTHY
+from cli.local.ports import free_port
 from exchange.client import ClientError, kill_target
+from exchange.config.node_config import OuchConfig, RetentionConfig
 from exchange.errors import OperatorFault
-from exchange.feeds.market.adjustments import adjustment_record
+from exchange.feeds.market.adjustments import adjustment_record, scoped_key
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
 from exchange.model.store import namespaces
 from exchange.model.store.shards import Progress
-from exchange.node.market import host
-from tests.exchange.gateway.test_unreadable_records import alarm_of, is_rejected
+from exchange.node.data.forking import Forking
+from exchange.node.market import host, pruner
+from exchange.services.surveillance.watch_lists import unreadable_row
+from tests.exchange.gateway.test_unreadable_records import alarms_of, is_rejected
 from tests.exchange.node.market.test_risk_reducing import is_killed
+from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.test_former_terms import before_and_after, trade
+from tests.ouch_rig import Ouch, ouch_endpoint
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.tidy_source import PACKAGES, sources
@@ -44,9 +54,22 @@ async def delete(v, namespace, key):
     await v.caught_up()
 
 
+async def first_of(stream):
+    async with stream as items:
+        return await anext(items)
+
+
 async def first_page(v, after_seq):
-    async with v.admin.events(after_seq) as pages:
-        return await anext(pages)
+    return await first_of(v.admin.events(after_seq))
+
+
+async def damage_the_fork(v, value=b"?"):
+    """Returns the record as it was."""
+    await v.rewound()
+    (good,) = await v.admin.list_records("history")
+    await v.admin.put_record("history", good.key, value)
+    await v.restart_node()
+    return good
 
 
 def test_the_registry_decides_the_outcome_and_the_known_versions(monkeypatch):
@@ -124,25 +147,48 @@ async def test_a_service_stops_until_the_repair(tmp_path, problem, value):
 
 @bad_values
 @pytest.mark.parametrize(
-    ("service", "names"),
+    ("service", "name", "spaces"),
     [
-        ("marketdata", "marketdata.index marketdata.adjustment"),
-        ("clearing", "clearing.request clearing.engine"),
-        ("surveillance", "surveillance.owners surveillance.insiders surveillance.announcements"),
+        ("marketdata", "record 7", "marketdata.index"),
+        ("marketdata", "unreadable", "marketdata.adjustment"),
+        ("clearing", "unreadable", "clearing.request clearing.engine"),
+        ("surveillance", "lists", "surveillance.owners surveillance.insiders"),
+        ("surveillance", "lists", "surveillance.announcements auth.sub_accounts"),
     ],
 )
-async def test_a_skipped_record_alarms_its_owner_alone(tmp_path, service, names, problem, value):
+async def test_a_skipped_record_alarms_its_owner_alone(
+    tmp_path, *, service, name, spaces, problem, value
+):
     async with venue(tmp_path, "itch", service) as v:
-        for namespace in names.split():
+        for namespace in spaces.split():
             await v.admin.put_record(namespace, "7", value)
             await v.caught_up()
-            alarm = alarm_of(v, service)
+            assert list(alarms_of(v, service)) == [name]
+            alarm = alarms_of(v, service)[name]
             assert f"{namespace} '7'" in alarm
             assert problem in alarm or namespace == "clearing.request"  # which is not JSON
-            assert not alarm_of(v, "itch")
+            assert not alarms_of(v, "itch")
             assert v.context(service).state == "running"
             await delete(v, namespace, "7")
-            assert not alarm_of(v, service)
+            assert not alarms_of(v, service)
+
+
+async def test_an_unreadable_row_is_found_without_the_service(tmp_path):
+    async with venue(tmp_path) as v:
+        await v.admin.put_record("marketdata.index", "7", b"?")
+        assert unreadable_row(v.node.core.directory) == ""
+        await v.admin.put_record("surveillance.owners", "7", b"?")
+        assert "surveillance.owners '7' is damaged" in unreadable_row(v.node.core.directory)
+
+
+async def test_a_replaced_clearing_request_leaves_a_notice(tmp_path):
+    async with venue(tmp_path) as v:
+        seq = await v.admin.put_record("clearing.request", "RunSettlementRequest", b"\xff")
+        await v.admin.put_record("clearing.request", "RunSettlementRequest", b"")
+        late = await v.start_services("clearing", config={"data_dir": "late"})
+
+        (notice,) = await eventually(lambda: late.runners["clearing"].status().notices)
+        assert f"'RunSettlementRequest' at seq {seq - 1} is damaged" in notice
 
 
 @bad_values
@@ -152,7 +198,8 @@ async def test_a_skipped_announcement_alarms_the_web_service(tmp_path, problem, 
         await v.caught_up()
 
         assert await (await v.http()).get("/announcements") == {"announcements": []}
-        assert f"announcement 'a' {problem}" in alarm_of(v, "web")
+        assert f"announcement 'a' {problem}" in alarms_of(v, "web")["announcement"]
+        assert "unreadable" not in alarms_of(v, "web")
 
 
 @pytest.mark.slow
@@ -174,6 +221,33 @@ async def test_adjusted_prices_need_every_adjustment(tmp_path, problem, value):
         assert (await exctl(v, *query)).splitlines()[1:] == ["50"]
 
 
+async def test_an_adjustment_refuses_only_what_it_can_concern(tmp_path):
+    async with venue(tmp_path, "marketdata", "algos") as v:
+        await before_and_after(v)
+        await trade(v, "alice", "bob", "ABC", "1")
+        await v.admin.put_record("marketdata.adjustment", key := scoped_key(1, "dividend"), b"?")
+        await v.caught_up()
+        alice, terms = Algos(v.client("alice")), {"duration": "2h", "interval": "1h"}
+
+        assert await refusal(v.admin.candles("ABC", adjusted=True)) == UNREADABLE
+        assert await v.admin.candles("NEW", adjusted=True)
+        assert await alice.submit("vwap", 100, symbol="NEW", **terms)
+
+        await v.admin.put_record("marketdata.adjustment", "any", b"?")
+        await asyncio.sleep(1)  # the next candle
+        start_ns = time.time_ns()
+        await trade(v, "alice", "bob", "NEW", "1")
+        await v.caught_up()
+        assert await refusal(v.admin.candles("NEW", "1s", adjusted=True)) == UNREADABLE
+        assert await v.admin.candles("NEW", "1s", start_ns=start_ns, adjusted=True)
+
+        await trade(v, "alice", "bob", "ABC", "1")
+        await v.admin.put_record("marketdata.adjustment", key, b"??")
+        await v.caught_up()
+        with pytest.raises(ClientError, match=r"vwap .*adjustment '.*' is damaged"):
+            await alice.submit("vwap", 100, **terms)
+
+
 @bad_values
 async def test_earlier_trades_need_their_terms(tmp_path, problem, value):
     async with venue(tmp_path) as v:
@@ -185,11 +259,29 @@ async def test_earlier_trades_need_their_terms(tmp_path, problem, value):
         for command in (("trades", "NEW"), ("ledger", "show", "alice")):
             assert f"instrument.former '{key}' {problem}" in await exctl(v, *command, code=1)
         assert problem in await eventually(lambda: node_alarm(v))
+        assert await refusal(first_of(v.admin.trades("NEW", 1))) == UNREADABLE
+        assert await first_of(v.client("alice").executions(1))
+        seq = v.node.core.last_seq
         await trade(v, "alice", "bob", "NEW", "1")
+        assert await first_of(v.admin.trades("NEW", seq))
         await exctl(v, "trades", "ABC")
 
         await exctl(v, "record", "delete", "instrument.former", key, "--yes")
         assert len(await v.admin.list_trades("NEW")) == 4
+
+
+async def test_fix_trade_capture_needs_the_terms(tmp_path):
+    config = {"fix": {"listen": f"127.0.0.1:{free_port()}"}}
+    async with venue(tmp_path, "fix", "orders", secure=True, config=config) as v:
+        await before_and_after(v)
+        for record in await v.admin.list_records("instrument.former"):
+            await v.admin.put_record("instrument.former", record.key, b"?")
+        await v.caught_up()
+        fix = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+
+        await fix.ask("35=AD|568=t|569=1|580=2|75=20200101|75=20990101", "35=AQ|750=0")
+        assert "instrument.former" in (await fix.expect("35=AQ|750=2"))[58]
+        await fix.ask("35=D|55=NEW|54=1|40=2|38=1|44=100|11=b", "150=0")
 
 
 @bad_values
@@ -199,21 +291,68 @@ async def test_a_node_starts_and_trades_with_an_unreadable_fork(tmp_path, proble
         await trade(v, "alice", "bob", "ABC", "1")
         lost = v.node.core.last_seq
         await v.fork(point)
-        await v.rewound()
-        (good,) = await v.admin.list_records("history")
-        await v.admin.put_record("history", good.key, value)
-        await v.restart_node()
+        good = await damage_the_fork(v, value)
+
+        async def refusals():
+            streams = v.client("alice").executions(lost + 1), v.admin.trades("ABC", lost + 1)
+            return {await refusal(first_of(x)) for x in (*streams, v.admin.events(lost))}
 
         assert f"history '{good.key}' {problem}" in await eventually(lambda: node_alarm(v))
+        assert "delete" not in node_alarm(v)
         assert not await is_rejected(v)
-        assert await refusal(first_page(v, lost)) == UNREADABLE
+        assert await refusals() == {UNREADABLE}
         assert await first_page(v, v.node.core.last_seq - 1)
         with pytest.raises(OperatorFault, match=problem):
             await v.start_services("itch", config={"data_dir": "more"})
 
+        async with v.admin.events(int(good.key) - 1) as pages:
+            fork = await anext(batch.fork async for page in pages for batch in page.batches)
+        assert msgspec.json.encode(fork) == good.value
         await exctl(v, "record", "put", "history", good.key, good.value.decode())
-        assert await refusal(first_page(v, lost)) == "HISTORY_DIVERGED"
+        assert await refusals() == {"HISTORY_DIVERGED"}
         await eventually(lambda: not node_alarm(v))
+
+
+async def test_an_unreadable_fork_is_not_given_up_again(tmp_path, monkeypatch):
+    async with venue(tmp_path) as v:
+        monkeypatch.setattr(host, "Forking", lambda halt_below, _: Forking(halt_below, 2))
+        await v.restart_node()
+        good = await damage_the_fork(v)
+
+        assert not await is_rejected(v)
+        assert [x.key for x in await v.admin.list_records("history")] == [good.key]
+
+
+async def test_retention_waits_for_an_unreadable_fork(tmp_path, monkeypatch):
+    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.02)
+    monkeypatch.setattr(host, "consumer_positions", lambda _: {"slow": 1})
+    async with venue(tmp_path, node={"retention": RetentionConfig(bytes=1)}) as v:
+        await v.fork(v.fork_point())
+        good = await damage_the_fork(v)
+        core = v.node.core
+        await core.create_snapshot()
+
+        alarm = await eventually(lambda: core.alarms.text_of("retention"))
+        assert f"kept for a consumer from before a fork: record history '{good.key}'" in alarm
+        await v.admin.put_record("history", good.key, good.value)
+        await eventually(lambda: not core.alarms.text_of("retention"))
+        assert core.first_seq <= 2
+
+
+async def test_an_ouch_session_ends_at_an_unreadable_fork(tmp_path):
+    async with venue(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as v:
+
+        async def log_in(**position):
+            ouch = await Ouch.connect(await ouch_endpoint(v.admin), "alice", **position)
+            v.cleanup.callback(ouch.close)
+            return ouch
+
+        first = await log_in()
+        await v.fork(v.fork_point())
+        await damage_the_fork(v)
+
+        assert (await log_in(session=first.session)).rejected
+        assert (await log_in()).session != first.session
 
 
 @pytest.mark.slow

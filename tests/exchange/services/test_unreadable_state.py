@@ -19,7 +19,7 @@ from exchange.services.runtime import Position, Service
 from exchange.services.runtime.folding.local_cache import open_cache
 from exchange.services.runtime.history.tables import from_parquet, to_parquet
 from exchange.services.surveillance.cases import Case
-from tests.exchange.gateway.test_unreadable_records import alarm_of
+from tests.exchange.gateway.test_unreadable_records import alarms_of
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -71,7 +71,7 @@ async def test_unreadable_caches_are_rebuilt_from_the_events(tmp_path):
         await v.admin.put_record("marketdata.index", "TOP", b'{"format": 7}')
         await v.client("alice").submit_order("ABC", "buy", 1, "101")
         await v.client("bob").submit_order("ABC", "sell", 1, "101")
-        assert "version 7" in await eventually(lambda: alarm_of(v, "marketdata"))
+        assert "version 7" in await eventually(lambda: alarms_of(v, "marketdata").get("record TOP"))
         assert [one.name for one in await v.operator().indices()] == ["TOP"]
 
 
@@ -125,7 +125,9 @@ async def test_surveillance_rebuilds_its_checkpoint_and_reports_unreadable_rows(
             len(json.loads(sql(path, "SELECT * FROM surveillance_checkpoint")[0][0])["markets"])
             == 3
         )
-        assert "surveillance.owners '1'" in await eventually(lambda: alarm_of(v, "surveillance"))
+        assert "surveillance.owners '1'" in await eventually(
+            lambda: alarms_of(v, "surveillance").get("lists")
+        )
         ctx.records.put("surveillance.cases", "a/0000", Record(b'{"format": 7}', 1))
         with pytest.raises(UnreadableRecord, match="a/0000"):
             Case(ctx.directory, "a")

@@ -10,10 +10,7 @@ from contextlib import aclosing
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.readers.event_feed import EventReader
-from exchange.feeds.readers.subscription import HistoryDiverged
-from exchange.feeds.refdata.records import forks, require_forks
 from exchange.model.batches.batch import EventBatch
-from exchange.model.store.histories import Fork, fork_of
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -86,7 +83,7 @@ class EventServicer:
         """The batches after a position that are only in the archive."""
         _check(request.events)
         history, start = self._core.feeds.history, request.events.after_seq + 1
-        self._refuse_lost(start - 1)
+        history.refuse_lost(start - 1)
         if self._replay is not None and start < history.first_seq:
             async with aclosing(self._replay(request.events)) as pages:
                 async for page in pages:
@@ -116,22 +113,13 @@ class EventServicer:
                 await asyncio.sleep(ACCESS_PERIOD_S)
         raise call.end_of_stream()
 
-    def _refuse_lost(self, seq: int) -> list[Fork]:
-        """Returns the forks. They come from the records, so that a repair needs no restart."""
-        records, history = self._core.directory.records, self._core.feeds.history
-        require_forks(records, seq)
-        if fork := fork_of(known := forks(records), seq):
-            raise HistoryDiverged(seq + 1, history.first_seq, history.last_seq, fork)
-        return known
-
     async def _check_start(self, reader: EventReader, seq: int, ts_ns: int) -> None:
         deadline = time.monotonic() + CATCH_UP_S
         while seq > self._core.last_seq and not reader.is_closed and time.monotonic() < deadline:
             await reader.wait(deadline - time.monotonic())
         history = self._core.feeds.history
-        known = self._refuse_lost(seq)
         history.refuse_start(seq + 1)
-        is_kept = seq >= history.first_seq and seq + 1 not in (x.first_seq for x in known)
+        is_kept = seq >= history.first_seq and seq + 1 not in history.fork_starts
         if ts_ns and is_kept and history.batch_at(seq).head.ts_ns != ts_ns:
             raise ClientFault(
                 "HISTORY_DIVERGED",

@@ -76,6 +76,7 @@ class Books:
         unsent_notices: those that the former books had not delivered.
         is_replaying: the events now applied were in the former books.
         cause: the shard and sequence number of the event that is being applied.
+        skipped: notices of unreadable requests, until the bookkeeper raises them.
         causeless: commands of this service that a shard has applied, and whose cause another lost.
         channels: where each member's notices go.
         shards: their numbers by name; empty on an unsharded venue.
@@ -126,6 +127,7 @@ class Books:
         self.booked_before = Stored(db, "booked_before", int, int)
         self.unsent_notices = Stored(db, "unsent_notice", str, int)
         self.is_replaying, self.cause = False, (0, 0)
+        self.skipped: list[str] = []
         self.causeless = Stored(db, "causeless", str, Effect)
         self.pending: defaultdict[tuple[int, str], int] = defaultdict(int)
         self.netting = {o.key: o for o in self.obligations.values() if not o.is_external}

@@ -14,6 +14,7 @@ from exchange.api.v1.common_pb2 import (
     REJECT_REASON_UNKNOWN_SYMBOL,
 )
 from exchange.client import AsyncClient, ClientError
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
 from exchange.fix.connection import Connection
 from exchange.fix.session import FULL_ROUTE, Session, reverse_route
@@ -204,7 +205,7 @@ class Peer:
         async def guarded() -> None:
             try:
                 await work()
-            except* ClientError as errors:
+            except* (ClientError, UnreadableRecord) as errors:
                 desk.refuse(request, RefusalError(f"the request ended: {errors.exceptions[0]}"))
 
         running[key] = self.spawn(guarded()), weight

@@ -142,6 +142,8 @@ class TradeCapture(Desk):
         px, qty = scales(instrument)
         peer, moment = self.peer, report.transact_time
         listed = peer.ctx.instrument_at(report.symbol, report.exec_id)
+        shard, number = peer.ctx.shard_at(report.exec_id), listed.instrument_id if listed else 0
+        shard.directory.require_terms(number, report.exec_id - shard.id_base)
         trans_type = _TRANS_TYPES[report.exec_type]
         self.peer.send(
             "AE",

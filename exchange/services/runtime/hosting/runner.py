@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -15,13 +14,14 @@ from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.model.store.namespaces import REBUILDS, declared
+from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
 from exchange.services.runtime.context import Context, Shared
 from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.hosting.checkpoint_rewind import rewind_checkpoint
 from exchange.services.runtime.hosting.progress import ProgressWatch
+from exchange.services.runtime.hosting.record_alarms import record_alarms
 from exchange.services.runtime.shard import Diverged
 from exchange.services.runtime.state.rewinding import request_key
 from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreUnavailable
@@ -56,6 +56,7 @@ class Runner:
         self._shared, self._service = shared, shared.plan.services[name]
         shared.reference.on_edition.add(self._follow_edition)
         self._restarts = 0
+        self._record_alarms: dict[str, str] = {}
         self._progress = ProgressWatch()
         self._stopping, self._restarting = asyncio.Event(), asyncio.Event()
         self._closed, self._diverged_at = asyncio.Event(), ""
@@ -82,7 +83,10 @@ class Runner:
         ctx.alarm("revocations", self._shared.verifier.crl_alarm)
         for shard in ctx.shards:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
-        ctx.alarm("unreadable", next(self._unreadable_records(), ""))
+        ended = dict.fromkeys(self._record_alarms, "")
+        self._record_alarms = record_alarms(ctx, self._shared.plan.services)
+        for name, text in (ended | self._record_alarms).items():
+            ctx.alarm(name, text)
         findings = self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,
@@ -151,15 +155,6 @@ class Runner:
             ctx.reconfigured.set()
         else:
             self.restart()
-
-    def _unreadable_records(self) -> Iterator[str]:
-        """The first service of a process also reports those whose owner is not in it."""
-        services = self._shared.plan.services
-        for shard in self.context.shards:
-            for (namespace, _), why in shard.directory.records.unreadable.items():
-                owner = declared(namespace).owner
-                if self.name == (owner if owner in services else next(iter(services))):
-                    yield f"shard {shard.name}: {why}" if self.context.is_sharded else why
 
     async def _stop_for_fork(self) -> None:
         self.restart()

@@ -9,7 +9,7 @@ from contextlib import suppress
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import AsyncClient, NotFoundError
 from exchange.errors import OperatorFault
-from exchange.feeds.refdata.records import read_record
+from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.store import histories
 from exchange.model.store.namespaces import HISTORIES, REBUILDS
 from exchange.services.runtime.definition import load_service, service_names
@@ -93,5 +93,8 @@ async def _withdraw(client: AsyncClient, keys: set[str]) -> None:
 
 
 async def _forks(client: AsyncClient) -> list[histories.Fork]:
-    records = await client.list_records(HISTORIES)
-    return [x for r in records if (x := read_record(HISTORIES, r.key, r.value, histories.Fork))]
+    forks = []
+    for record in await client.list_records(HISTORIES):
+        with suppress(UnreadableRecord):  # they only scale the progress, and the node has an alarm
+            forks.append(decode_record(HISTORIES, record.key, record.value, histories.Fork))
+    return forks
