@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from fractions import Fraction
 from typing import Annotated, NamedTuple
 
@@ -45,16 +44,6 @@ def adjustment_record(
         raise ValueError(f"adjustment factors must be positive, not {price} and {qty}")
     stored = _Stored(instrument_id, price.as_integer_ratio(), qty.as_integer_ratio())
     return NAMESPACE, key, msgspec.json.encode(stored)
-
-
-def scoped_key(instrument_id: int, name: str) -> str:
-    """A key that says which instrument its record adjusts, even if the value is unreadable."""
-    return f"instrument-{instrument_id}/{name}"
-
-
-def may_adjust(key: str, instrument_id: int) -> bool:
-    """False if a key is a `scoped_key` of another instrument."""
-    return key.startswith(scoped_key(instrument_id, "")) or not re.match("instrument-[0-9]+/", key)
 
 
 def watch_adjustments(records: Records) -> None:

@@ -140,7 +140,7 @@ MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)
 ADJUSTMENTS = _add("marketdata.adjustment", "marketdata", SKIPPED)
 """Each write adjusts the trades so far. If unreadable, adjusted history is refused, and so are
-adjusted candles with earlier trades: of one instrument if the key starts with `instrument-ID/`."""
+adjusted candles with earlier trades."""
 CASE_STEPS = _add("surveillance.cases", "surveillance", REFUSED)
 OWNERS = _add("surveillance.owners", "surveillance", SKIPPED)
 INSIDERS = _add("surveillance.insiders", "surveillance", SKIPPED)

@@ -10,7 +10,7 @@ from typing import Any
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, TransferLeg
 from exchange.client import kill_target
-from exchange.feeds.market.adjustments import adjustment_record, scoped_key
+from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store.namespaces import INDICES
 from exchange.services.clearing.amounts import text
@@ -127,7 +127,7 @@ class Sender:
         shard = self._ctx.shard_of(symbol := self._symbol(instrument))
         listed = shard.directory.instrument_by_symbol(symbol) if shard.name else None
         own_id = listed.instrument_id if listed else instrument
-        record = adjustment_record(scoped_key(own_id, self._id), own_id, price=Fraction(*factor))
+        record = adjustment_record(self._id, own_id, price=Fraction(*factor))
         await shard.client.put_record(*record, expected_version=0, request_id=self._id)
 
     async def merge_indices(self, instrument: int, acquirer: int, ratio: tuple[int, int]) -> None:

@@ -13,7 +13,7 @@ import msgspec
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.market.adjustments import may_adjust, watch_adjustments
+from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.indices import Index
 from exchange.model.enums import BreakerScope
 from exchange.model.market.instrument import NAME_PATTERN
@@ -69,8 +69,7 @@ class LiveServicer(ProductServicer):
 
         def is_needed(key: str) -> bool:
             last_ns = market.tape.printed_ns(number, records.version(ADJUSTMENTS, key))
-            is_earlier = response.candles[0].start_ns <= (last_ns or market.state.pruned_ns)
-            return is_earlier and may_adjust(key, number)
+            return response.candles[0].start_ns <= (last_ns or market.state.pruned_ns)
 
         if request.adjusted and response.candles and not request.basis:
             records.require(ADJUSTMENTS, is_needed)

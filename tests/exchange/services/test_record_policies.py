@@ -15,7 +15,7 @@ from cli.local.ports import free_port
 from exchange.client import ClientError, kill_target
 from exchange.config.node_config import OuchConfig, RetentionConfig
 from exchange.errors import OperatorFault
-from exchange.feeds.market.adjustments import adjustment_record, scoped_key
+from exchange.feeds.market.adjustments import adjustment_record
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
 from exchange.model.store import namespaces
 from exchange.model.store.shards import Progress
@@ -225,15 +225,11 @@ async def test_an_adjustment_refuses_only_what_it_can_concern(tmp_path):
     async with venue(tmp_path, "marketdata", "algos") as v:
         await before_and_after(v)
         await trade(v, "alice", "bob", "ABC", "1")
-        await v.admin.put_record("marketdata.adjustment", key := scoped_key(1, "dividend"), b"?")
+        await v.admin.put_record("marketdata.adjustment", key := "dividend", b"?")
         await v.caught_up()
         alice, terms = Algos(v.client("alice")), {"duration": "2h", "interval": "1h"}
 
         assert await refusal(v.admin.candles("ABC", adjusted=True)) == UNREADABLE
-        assert await v.admin.candles("NEW", adjusted=True)
-        assert await alice.submit("vwap", 100, symbol="NEW", **terms)
-
-        await v.admin.put_record("marketdata.adjustment", "any", b"?")
         await asyncio.sleep(1)  # the next candle
         start_ns = time.time_ns()
         await trade(v, "alice", "bob", "NEW", "1")

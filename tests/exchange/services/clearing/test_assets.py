@@ -22,8 +22,6 @@ async def test_a_dividend_goes_to_cum_buyers_and_is_owed_by_shorts(desk):
     assert (await desk.admin.get_instrument("ABC")).reference_price == 99_870_000_000
     assert (await desk.admin.cancel_all("count")).canceled_count == 1
     assert (await desk.client("mm2").get_order(cl_ord_id="bid")).price == 98_870_000_000
-    (adjustment,) = await desk.admin.list_records("marketdata.adjustment")
-    assert adjustment.key.startswith("instrument-1/")
     await desk.trade("mm2 alice 3 ABC 99")
     assert lines(await desk.rows("ListEntitlements"), "qty claim_qty") == ["3 3", "-3 -3", "1 0"]
     await desk.go(13)
