@@ -260,7 +260,7 @@ class NativeEngine:
         self, member_id: int, cl_ord_id: str, scope: int = 0
     ) -> OrderView | None:
         """The order that any cl_ord_id used today names; also a refused one (order_id 0)."""
-        found = _decode(v.ORDER_VIEW, self._core.order_by_name(member_id, cl_ord_id, scope))
+        found = _decode(v.ORDER_VIEW, self._core.order_by_name(member_id, cl_ord_id, scope, 0))
         return next(map(_order_view, found), None)
 
     def orders(

@@ -2,8 +2,7 @@
 //
 // The GIL is released around `apply`, `snapshot` and `restore`; the caller lets one thread in at a
 // time, as the port says.
-#define PY_SSIZE_T_CLEAN
-#include <Python.h>
+#include "python/binding.hpp"
 
 #include "arithmetic.hpp"
 #include "snapshot/capture_object.hpp"
@@ -15,349 +14,196 @@
 
 namespace {
 
+namespace py = lockstep::py;
 using lockstep::Engine;
 using lockstep::Queries;
-
-struct Object {
-  PyObject_HEAD
-  Engine* engine;
-  lockstep::Out* rows;
-};
+using lockstep::arithmetic::data;
 
 PyObject* invariant_error = nullptr;
 PyObject* snapshot_error = nullptr;
 
-// Runs `work` without the GIL, unless it is brief; a C++ exception becomes a Python one.
-template <class Work>
-bool guarded(Work&& work, bool is_brief = false) {
-  std::string what;
-  PyObject* kind = nullptr;
-  PyThreadState* thread = is_brief ? nullptr : PyEval_SaveThread();
+// The result of `work`, which runs without the GIL unless it is brief. Raises the engine's errors.
+auto run(auto&& work, bool is_brief = false) {
   try {
-    work();
-  } catch (const lockstep::Invariant& e) {
-    kind = invariant_error;
-    what = e.what();
+    py::Unlocked unlocked(!is_brief);
+    return work();
   } catch (const lockstep::BadSnapshot& e) {
-    kind = snapshot_error;
-    what = e.what();
+    py::raise(snapshot_error, e.what());
   } catch (const std::bad_alloc&) {
-    kind = PyExc_MemoryError;
-    what = "the engine is out of memory";
+    py::raise(PyExc_MemoryError, "the engine is out of memory");
   } catch (const std::exception& e) {
-    kind = invariant_error;
-    what = e.what();
+    py::raise(invariant_error, e.what());
   }
-  if (thread) PyEval_RestoreThread(thread);
-  if (!kind) return true;
-  PyErr_SetString(kind, what.c_str());
-  return false;
 }
 
-PyObject* bytes_of(std::string_view view) {
-  return PyBytes_FromStringAndSize(view.data(), static_cast<Py_ssize_t>(view.size()));
-}
+struct Core {
+  std::unique_ptr<Engine> engine = run([] { return std::make_unique<Engine>(); });
+  lockstep::Out rows;
 
-PyObject* make(PyTypeObject* type, PyObject*, PyObject*) {
-  auto* self = reinterpret_cast<Object*>(type->tp_alloc(type, 0));
-  if (!self) return nullptr;
-  self->engine = nullptr;
-  self->rows = nullptr;
-  if (!guarded([&] {
-        self->engine = new Engine();
-        self->rows = new lockstep::Out();
-      })) {
-    Py_DECREF(self);
-    return nullptr;
+  lockstep::State& state() { return engine->state(); }
+  py::Ref written_rows() { return py::bytes({reinterpret_cast<char*>(rows.data()), rows.size()}); }
+  py::Ref answer(auto&& ask) {
+    run([&] { ask(Queries(state(), rows)); });
+    return written_rows();
   }
-  return reinterpret_cast<PyObject*>(self);
+};
+
+// Keeps the GIL up to kBrief bytes: the library has no other thread to let in between two commands.
+template <size_t kBrief>
+py::Ref apply(Core& core, py::Buffer given) {
+  std::string_view entry = given.bytes();
+  return py::bytes(run([&] { return core.engine->apply(data(entry), entry.size()); }, entry.size() <= kBrief));
 }
 
-void destroy(PyObject* object) {
-  auto* self = reinterpret_cast<Object*>(object);
-  delete self->engine;
-  delete self->rows;
-  PyTypeObject* type = Py_TYPE(object);
-  type->tp_free(object);
-  Py_DECREF(type);
-}
-
-PyObject* apply(PyObject* object, PyObject* argument) {
-  auto* self = reinterpret_cast<Object*>(object);
-  Py_buffer entry;
-  if (PyObject_GetBuffer(argument, &entry, PyBUF_SIMPLE)) return nullptr;
-  std::string_view batch;
-  bool fine = guarded([&] {
-    batch = self->engine->apply(static_cast<const uint8_t*>(entry.buf),
-                                static_cast<size_t>(entry.len));
-  });
-  PyBuffer_Release(&entry);
-  return fine ? bytes_of(batch) : nullptr;
-}
-
-// For the library, which has no other thread to let in between two single commands.
-PyObject* apply_directly(PyObject* object, PyObject* entry) {
-  if (!PyBytes_Check(entry) || PyBytes_GET_SIZE(entry) > 256) return apply(object, entry);
-  std::string_view batch;
-  auto work = [&] {
-    batch = reinterpret_cast<Object*>(object)->engine->apply(
-        reinterpret_cast<uint8_t*>(PyBytes_AS_STRING(entry)), static_cast<size_t>(PyBytes_GET_SIZE(entry)));
-  };
-  return guarded(work, true) ? bytes_of(batch) : nullptr;
-}
-
-PyObject* snapshot(PyObject* object, PyObject*) {
-  auto* self = reinterpret_cast<Object*>(object);
-  std::string_view bytes;
-  if (!guarded([&] { bytes = self->engine->snapshot(); })) return nullptr;
+py::Ref snapshot(Core& core) {
+  std::string_view bytes = run([&] { return core.engine->snapshot(); });
   // The copy is made without the GIL too: the state of a busy day has hundreds of megabytes.
-  PyObject* made = PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(bytes.size()));
-  if (!made) return nullptr;
-  char* to = PyBytes_AS_STRING(made);
-  Py_BEGIN_ALLOW_THREADS
-  std::memcpy(to, bytes.data(), bytes.size());
-  self->engine->forget_snapshot();
-  Py_END_ALLOW_THREADS
+  py::Ref made = py::blank_bytes(bytes.size());
+  run([&, to = py::writable(made)] {
+    std::memcpy(to, bytes.data(), bytes.size());
+    core.engine->forget_snapshot();
+  });
   return made;
 }
 
-PyObject* begin_snapshot(PyObject* object, PyObject* least_orders) {
-  auto* self = reinterpret_cast<Object*>(object);
-  size_t least = PyLong_AsSize_t(least_orders);
-  if (least == static_cast<size_t>(-1) && PyErr_Occurred()) return nullptr;
-  auto& state = self->engine->state();
-  if (state.names->size() + state.retired.size() < least) Py_RETURN_NONE;
-  return lockstep::begin_capture(self->engine->state());
+py::Ref begin_snapshot(Core& core, size_t least_orders) {
+  auto& state = core.state();
+  if (state.names->size() + state.retired.size() < least_orders) return py::none();
+  return py::Ref(lockstep::begin_capture(state));
 }
 
-PyObject* restore(PyObject* object, PyObject* argument) {
-  auto* self = reinterpret_cast<Object*>(object);
-  Py_buffer data;
-  if (PyObject_GetBuffer(argument, &data, PyBUF_SIMPLE)) return nullptr;
-  bool fine = guarded([&] {
-    self->engine->restore(static_cast<const uint8_t*>(data.buf), static_cast<size_t>(data.len));
-  });
-  PyBuffer_Release(&data);
-  if (!fine) return nullptr;
-  Py_RETURN_NONE;
+py::Ref restore(Core& core, py::Buffer given) {
+  run([&] { core.engine->restore(data(given.bytes()), given.bytes().size()); });
+  return py::none();
 }
 
-PyObject* digest(PyObject* object, PyObject*) {
-  auto* self = reinterpret_cast<Object*>(object);
-  uint8_t raw[16];
-  if (!guarded([&] {
-        std::string_view bytes = self->engine->snapshot();
-        auto* data = reinterpret_cast<const uint8_t*>(bytes.data());
-        lockstep::xxh3::digest_bytes(lockstep::xxh3::hash128(data, bytes.size()), raw);
-      }))
-    return nullptr;
-  return bytes_of({reinterpret_cast<char*>(raw), 16});
+py::Ref digest(Core& core) {
+  return lockstep::arithmetic::digest_of(run([&] {
+    std::string_view bytes = core.engine->snapshot();
+    return lockstep::xxh3::hash128(data(bytes), bytes.size());
+  }));
 }
 
-PyObject* events_digest(PyObject* object, PyObject*) {
-  auto* self = reinterpret_cast<Object*>(object);
-  return bytes_of({reinterpret_cast<char*>(self->engine->state().events_digest), 16});
+py::Ref events_digest(Core& core) { return py::packed(std::span(core.state().events_digest)); }
+
+py::Ref next_timer_ns(Core& core) {
+  auto& timers = core.state().timers;
+  return timers.empty() ? py::none() : py::make(timers.begin()->ts_ns);
 }
 
-PyObject* next_timer_ns(PyObject* object, PyObject*) {
-  auto& timers = reinterpret_cast<Object*>(object)->engine->state().timers;
-  if (timers.empty()) Py_RETURN_NONE;
-  return PyLong_FromUnsignedLongLong(timers.begin()->ts_ns);
-}
-
-PyObject* counters(PyObject* object, PyObject*) {
-  auto& state = reinterpret_cast<Object*>(object)->engine->state();
+py::Ref counters(Core& core) {
+  auto& state = core.state();
   auto& head = state.head;
-  return Py_BuildValue("(KKKIKIK)", static_cast<unsigned long long>(head.applied_index),
-                       static_cast<unsigned long long>(head.next_event_seq),
-                       static_cast<unsigned long long>(head.now_ns),
-                       static_cast<unsigned int>(head.trading_day),
-                       static_cast<unsigned long long>(state.open_count), state.rules_version,
-                       static_cast<unsigned long long>(head.epoch));
+  return py::tuple(head.applied_index, head.next_event_seq, head.now_ns, head.trading_day, state.open_count,
+                   state.rules_version, head.epoch);
 }
 
-PyObject* query(PyObject* object, PyObject* args) {
-  auto* self = reinterpret_cast<Object*>(object);
-  const char* what = nullptr;
-  unsigned long long a = 0, b = 0, c = 0;
-  long long d = 0;
-  int live = 0;
-  if (!PyArg_ParseTuple(args, "s|KKKLp", &what, &a, &b, &c, &d, &live)) return nullptr;
-  std::string_view name(what);
-  auto id = static_cast<uint32_t>(a > 0xFFFFFFFFull ? 0xFFFFFFFFull : a);
-  auto id_2 = static_cast<uint32_t>(b > 0xFFFFFFFFull ? 0xFFFFFFFFull : b);
-  auto id_3 = static_cast<uint32_t>(c > 0xFFFFFFFFull ? 0xFFFFFFFFull : c);
-  bool known = true;
-  if (!guarded([&] {
-        Queries q(self->engine->state(), *self->rows);
-        if (name == "instruments") q.instruments();
-        else if (name == "instrument") q.instrument(id);
-        else if (name == "members") q.members();
-        else if (name == "accounts") q.accounts();
-        else if (name == "trading_rules") q.trading_rules(id);
-        else if (name == "auction") q.auction(id);
-        else if (name == "dark") q.dark(id);
-        else if (name == "schedule") q.schedule(id);
-        else if (name == "day_ends") q.day_ends();
-        else if (name == "kill_switches") q.kill_switches(id, id_2, d);
-        else if (name == "sessions") q.sessions();
-        else if (name == "order") q.order(a);
-        else if (name == "orders") q.orders(id, id_2, c, d, live != 0);
-        else if (name == "account_orders") q.account_orders(id, id_2, c, d);
-        else if (name == "retired_orders") q.retired_orders(id, id_2, c, d);
-        else if (name == "trade_record") q.trade_record(a);
-        else if (name == "usage") q.usage();
-        else if (name == "depth") q.depth(id, d);
-        else if (name == "queue") q.queue(id, static_cast<int>(id_2), d);
-        else if (name == "positions") q.positions(id);
-        else if (name == "limits") q.limits(id);
-        else if (name == "balances") q.balances(id);
-        else if (name == "holdings") q.holdings(id);
-        else if (name == "trade") q.trade(a);
-        else if (name == "account_limits") q.all_account_limits(id, d);
-        else if (name == "member_limits") q.all_member_limits(id, d);
-        else if (name == "fee_schedules") q.fees(id, id_2, d);
-        else if (name == "references") q.references(id, d);
-        else if (name == "restrictions") q.restrictions(id, id_2, id_3, d);
-        else if (name == "instrument_risk") q.instrument_risk(id);
-        else if (name == "obligations") q.obligations(id);
-        else if (name == "runaway") q.runaway();
-        else if (name == "perpetual") q.perpetual(id);
-        else if (name == "wallets") q.wallets(id);
-        else if (name == "perpetual_positions") q.perpetual_positions(id, b);
-        else if (name == "venue_cash") q.venue_cash();
-        else known = false;
-      }))
-    return nullptr;
-  if (!known) return PyErr_Format(PyExc_ValueError, "no query is named %s", what);
-  return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
-}
-
-PyObject* foresee(PyObject* object, PyObject* argument) {
-  auto* self = reinterpret_cast<Object*>(object);
-  Py_buffer record;
-  if (PyObject_GetBuffer(argument, &record, PyBUF_SIMPLE)) return nullptr;
-  bool fine = guarded([&] {
-    self->engine->foresee(static_cast<const uint8_t*>(record.buf), static_cast<size_t>(record.len),
-                          *self->rows);
+py::Ref query(PyObject* self, py::Arguments given) {
+  if (given.empty() || given.size() > 6) py::raise(PyExc_TypeError, "expected a name and up to 5 numbers");
+  auto number = [&]<class T>(size_t at, T absent) { return at < given.size() ? py::argument<T>(given[at]) : absent; };
+  py::Utf8 name(given[0]);
+  uint64_t a = number(1, uint64_t{}), b = number(2, uint64_t{}), c = number(3, uint64_t{});
+  int64_t d = number(4, int64_t{});
+  bool live = number(5, false), known = true;
+  auto as_id = [](uint64_t wide) { return static_cast<uint32_t>(std::min<uint64_t>(wide, UINT32_MAX)); };
+  uint32_t id = as_id(a), id_2 = as_id(b), id_3 = as_id(c);
+  py::Ref rows = py::Instance<Core>::of(self)->answer([&](Queries q) {
+    if (name == "instruments") q.instruments();
+    else if (name == "instrument") q.instrument(id);
+    else if (name == "members") q.members();
+    else if (name == "accounts") q.accounts();
+    else if (name == "trading_rules") q.trading_rules(id);
+    else if (name == "auction") q.auction(id);
+    else if (name == "dark") q.dark(id);
+    else if (name == "schedule") q.schedule(id);
+    else if (name == "day_ends") q.day_ends();
+    else if (name == "kill_switches") q.kill_switches(id, id_2, d);
+    else if (name == "sessions") q.sessions();
+    else if (name == "order") q.order(a);
+    else if (name == "orders") q.orders(id, id_2, c, d, live);
+    else if (name == "account_orders") q.account_orders(id, id_2, c, d);
+    else if (name == "retired_orders") q.retired_orders(id, id_2, c, d);
+    else if (name == "trade_record") q.trade_record(a);
+    else if (name == "usage") q.usage();
+    else if (name == "depth") q.depth(id, d);
+    else if (name == "queue") q.queue(id, static_cast<int>(id_2), d);
+    else if (name == "positions") q.positions(id);
+    else if (name == "limits") q.limits(id);
+    else if (name == "balances") q.balances(id);
+    else if (name == "holdings") q.holdings(id);
+    else if (name == "trade") q.trade(a);
+    else if (name == "account_limits") q.all_account_limits(id, d);
+    else if (name == "member_limits") q.all_member_limits(id, d);
+    else if (name == "fee_schedules") q.fees(id, id_2, d);
+    else if (name == "references") q.references(id, d);
+    else if (name == "restrictions") q.restrictions(id, id_2, id_3, d);
+    else if (name == "instrument_risk") q.instrument_risk(id);
+    else if (name == "obligations") q.obligations(id);
+    else if (name == "runaway") q.runaway();
+    else if (name == "perpetual") q.perpetual(id);
+    else if (name == "wallets") q.wallets(id);
+    else if (name == "perpetual_positions") q.perpetual_positions(id, b);
+    else if (name == "venue_cash") q.venue_cash();
+    else known = false;
   });
-  PyBuffer_Release(&record);
-  if (!fine) return nullptr;
-  return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
+  return known ? std::move(rows) : py::Ref(PyErr_Format(PyExc_ValueError, "no query is named %S", given[0]));
 }
 
-PyObject* resolve_id(PyObject* object, PyObject* args) {
-  unsigned int member_id = 0, scope = 0, account_id = 0;
-  const char* name = nullptr;
-  Py_ssize_t size = 0;
-  if (!PyArg_ParseTuple(args, "Is#II", &member_id, &name, &size, &scope, &account_id)) return nullptr;
-  auto& state = reinterpret_cast<Object*>(object)->engine->state();
-  uint64_t order_id = lockstep::resolve(state, {member_id, {name, static_cast<size_t>(size)}, scope}, account_id);
-  return PyLong_FromLongLong(static_cast<long long>(order_id));
+py::Ref foresee(Core& core, py::Buffer given) {
+  run([&] { core.engine->foresee(data(given.bytes()), given.bytes().size(), core.rows); });
+  return core.written_rows();
 }
 
-PyObject* order_by_name(PyObject* object, PyObject* args) {
-  auto* self = reinterpret_cast<Object*>(object);
-  unsigned int member_id = 0;
-  const char* name = nullptr;
-  Py_ssize_t size = 0;
-  unsigned int scope = 0;
-  int retired = 0;
-  if (!PyArg_ParseTuple(args, "Is#I|p", &member_id, &name, &size, &scope, &retired)) return nullptr;
-  if (!guarded([&] {
-        Queries q(self->engine->state(), *self->rows);
-        lockstep::NameKey id(member_id, {name, static_cast<size_t>(size)}, scope);
-        retired ? q.retired_id(id) : q.order_by_name(id);
-      }))
-    return nullptr;
-  return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
+py::Ref resolve_id(Core& core, uint32_t member_id, py::Utf8 name, uint32_t scope, uint32_t account_id) {
+  return py::make(static_cast<int64_t>(lockstep::resolve(core.state(), {member_id, name, scope}, account_id)));
 }
 
-PyObject* records(PyObject* object, PyObject* args) {
-  auto* self = reinterpret_cast<Object*>(object);
-  const char *space = nullptr, *key = nullptr;
-  Py_ssize_t space_size = 0, key_size = 0;
-  long long limit = 0;
-  if (!PyArg_ParseTuple(args, "s#s#L", &space, &space_size, &key, &key_size, &limit)) return nullptr;
-  if (!guarded([&] {
-        Queries(self->engine->state(), *self->rows)
-            .records({space, space + space_size}, {key, key + key_size}, limit);
-      }))
-    return nullptr;
-  return bytes_of({reinterpret_cast<char*>(self->rows->data()), self->rows->size()});
+py::Ref order_by_name(Core& core, uint32_t member_id, py::Utf8 name, uint32_t scope, bool is_retired) {
+  return core.answer([&](Queries q) {
+    lockstep::NameKey id(member_id, name, scope);
+    is_retired ? q.retired_id(id) : q.order_by_name(id);
+  });
 }
 
-PyObject* day_trades(PyObject* object, PyObject* args) {
-  auto* self = reinterpret_cast<Object*>(object);
-  unsigned int account_id = 0;
-  if (!PyArg_ParseTuple(args, "I", &account_id)) return nullptr;
-  return PyLong_FromUnsignedLongLong(
-      Queries(self->engine->state(), *self->rows).day_trades(account_id));
+py::Ref records(Core& core, py::Utf8 space, py::Utf8 key, int64_t limit) {
+  return core.answer([&](Queries q) { q.records(std::string(space), std::string(key), limit); });
+}
+
+py::Ref day_trades(Core& core, uint32_t account_id) {
+  return py::make(Queries(core.state(), core.rows).day_trades(account_id));
 }
 
 PyMethodDef methods[] = {
-    {"apply", apply, METH_O, "Apply one entry; its event batch."},
-    {"apply_directly", apply_directly, METH_O, "The same, keeping the GIL for a small entry."},
-    {"snapshot", snapshot, METH_NOARGS, "The whole state, canonically encoded."},
-    {"begin_snapshot", begin_snapshot, METH_O,
-     "Have a child process write the snapshot; None with fewer ids of orders than that."},
-    {"restore", restore, METH_O, "Replace the whole state; SnapshotError if it is none."},
-    {"digest", digest, METH_NOARGS, "xxh3_128 over the snapshot."},
-    {"events_digest", events_digest, METH_NOARGS, "Running digest over all batches."},
-    {"next_timer_ns", next_timer_ns, METH_NOARGS, "When the next timer falls due, or None."},
-    {"counters", counters, METH_NOARGS, "Index, next seq, time, day, open orders, rules version."},
-    {"query", query, METH_VARARGS, "Rows of a view: each a u16 length and its bytes."},
-    {"foresee", foresee, METH_O, "The row of what would come of an operator's command."},
-    {"order_by_name", order_by_name, METH_VARARGS, "The row of the order that an id names."},
-    {"resolve_id", resolve_id, METH_VARARGS, "The order id that an id names; 0 = none, -1 = several."},
-    {"records", records, METH_VARARGS, "Rows of records from a key on."},
-    {"day_trades", day_trades, METH_VARARGS, "Day trades of an account in the last five days."},
-    {nullptr, nullptr, 0, nullptr},
+    py::def<apply<0>>("apply", "Apply one entry; its event batch."),
+    py::def<apply<256>>("apply_directly", "The same, keeping the GIL for a small entry."),
+    py::def<snapshot>("snapshot", "The whole state, canonically encoded."),
+    py::def<begin_snapshot>("begin_snapshot", "Have a child process write the snapshot; None with fewer ids of orders than that."),
+    py::def<restore>("restore", "Replace the whole state; SnapshotError if it is none."),
+    py::def<digest>("digest", "xxh3_128 over the snapshot."),
+    py::def<events_digest>("events_digest", "Running digest over all batches."),
+    py::def<next_timer_ns>("next_timer_ns", "When the next timer falls due, or None."),
+    py::def<counters>("counters", "Index, next seq, time, day, open orders, rules version, epoch."),
+    py::def<query>("query", "Rows of a view: each a u16 length and its bytes."),
+    py::def<foresee>("foresee", "The row of what would come of an operator's command."),
+    py::def<order_by_name>("order_by_name", "The row of the order that an id names."),
+    py::def<resolve_id>("resolve_id", "The order id that an id names; 0 = none, -1 = several."),
+    py::def<records>("records", "Rows of records from a key on."),
+    py::def<day_trades>("day_trades", "Day trades of an account in the last five days."),
+    {},
 };
-
-PyType_Slot slots[] = {
-    {Py_tp_new, reinterpret_cast<void*>(make)},
-    {Py_tp_dealloc, reinterpret_cast<void*>(destroy)},
-    {Py_tp_methods, methods},
-    {Py_tp_doc, const_cast<char*>("The native engine, begun at genesis.")},
-    {0, nullptr},
-};
-PyType_Spec spec = {"exchange.engine.native._core.Core", sizeof(Object), 0, Py_TPFLAGS_DEFAULT,
-                    slots};
-
-PyModuleDef definition = {PyModuleDef_HEAD_INIT,
-                          "_core",
-                          "The native engine: entries in, event batches out.",
-                          -1,
-                          lockstep::arithmetic::functions,
-                          nullptr,
-                          nullptr,
-                          nullptr,
-                          nullptr};
 
 }  // namespace
 
 PyMODINIT_FUNC PyInit__core() {
-  PyObject* module = PyModule_Create(&definition);
-  if (!module) return nullptr;
-  PyObject* type = PyType_FromSpec(&spec);
-  invariant_error = PyErr_NewException("exchange.engine.native._core.InvariantError", nullptr,
-                                       nullptr);
-  snapshot_error = PyErr_NewException("exchange.engine.native._core.SnapshotError", nullptr,
-                                      nullptr);
-  if (!type || !invariant_error || !snapshot_error ||
-      PyModule_AddObject(module, "Core", type) < 0 ||
-      PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID) < 0 ||
-      PyModule_AddObject(module, "InvariantError", invariant_error) < 0 ||
-      PyModule_AddObject(module, "SnapshotError", snapshot_error) < 0) {
-    Py_DECREF(module);
-    return nullptr;
-  }
-  Py_INCREF(invariant_error);
-  Py_INCREF(snapshot_error);
-  if (!lockstep::add_capture_type(module)) {
-    Py_DECREF(module);
-    return nullptr;
-  }
-  return module;
+  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_core", "The native engine: entries in, event batches out.",
+                                   -1, lockstep::arithmetic::functions, {}, {}, {}, {}};
+  return py::guarded([] {
+    py::Ref module(PyModule_Create(&definition));
+    py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));
+    py::add_class<Core>(module, "exchange.engine.native._core.Core", methods);
+    invariant_error = py::add_error(module, "exchange.engine.native._core.InvariantError");
+    snapshot_error = py::add_error(module, "exchange.engine.native._core.SnapshotError");
+    lockstep::add_capture_types(module);
+    return module.release();
+  });
 }

@@ -2,9 +2,7 @@
 // came of it: read in place, never copied into Python's memory.
 #pragma once
 
-#define PY_SSIZE_T_CLEAN
-#include <Python.h>
-
+#include "python/binding.hpp"
 #include "snapshot/capture.hpp"
 
 namespace lockstep {
@@ -92,7 +90,7 @@ inline PyObject* capture_child(PyObject* object, void*) {
   return PyLong_FromLong(capture_of(object).child());
 }
 
-inline bool add_capture_type(PyObject* module) {
+inline void add_capture_types(PyObject* module) {
   static PyMethodDef methods[] = {
       {"wait", capture_wait, METH_NOARGS, "A view of its bytes; once."},
       {"abandon", capture_abandon, METH_NOARGS, "End the child process."},
@@ -121,16 +119,10 @@ inline bool add_capture_type(PyObject* module) {
                                    sizeof(BytesObject), 0,
                                    Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION,
                                    bytes_slots};
-  PyObject* type = PyType_FromSpec(&spec);
-  bytes_type = reinterpret_cast<PyTypeObject*>(PyType_FromSpec(&bytes_spec));
-  capture_error =
-      PyErr_NewException("exchange.engine.native._core.CaptureError", nullptr, nullptr);
-  if (!type || !bytes_type || !capture_error) return false;
-  capture_type = reinterpret_cast<PyTypeObject*>(type);
-  Py_INCREF(capture_error);
-  if (PyModule_AddObject(module, "CaptureError", capture_error) < 0) return false;
-  Py_INCREF(type);
-  return PyModule_AddObject(module, "Capture", type) == 0;
+  capture_type = reinterpret_cast<PyTypeObject*>(py::checked(PyType_FromSpec(&spec)));
+  bytes_type = reinterpret_cast<PyTypeObject*>(py::checked(PyType_FromSpec(&bytes_spec)));
+  capture_error = py::add_error(module, "exchange.engine.native._core.CaptureError");
+  py::check(PyModule_AddType(module, capture_type));
 }
 
 }  // namespace lockstep

@@ -108,6 +108,13 @@ void add_class(PyObject* module, const char* name, PyMethodDef* methods) {
   check(PyModule_AddType(module, reinterpret_cast<PyTypeObject*>(type.get())));
 }
 
+// Adds an exception class by its dotted name. The result is never freed.
+inline PyObject* add_error(PyObject* module, const char* name) {
+  PyObject* type = checked(PyErr_NewException(name, nullptr, nullptr));
+  check(PyModule_AddType(module, reinterpret_cast<PyTypeObject*>(type)));
+  return type;
+}
+
 inline void add_functions(PyObject* module, PyMethodDef* table) { check(PyModule_AddFunctions(module, table)); }
 
 }  // namespace lockstep::py
