@@ -4,6 +4,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <structmember.h>
+#include <unistd.h>
 
 #include <concepts>
 #include <cstdint>
@@ -196,7 +197,11 @@ class Unlocked {
   Unlocked(const Unlocked&) = delete;
   Unlocked& operator=(const Unlocked&) = delete;
   ~Unlocked() {
-    if (saved_) PyEval_RestoreThread(saved_);
+    try {
+      if (saved_) PyEval_RestoreThread(saved_);
+    } catch (...) {  // Python is exiting, and ends this daemon thread; unwinding would need the GIL
+      for (;;) pause();
+    }
   }
 
  private:
