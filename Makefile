@@ -167,7 +167,7 @@ warnings: $(STAMP) ## fail where g++ warns of the native sources, as strict as i
 
 ##@ Generate
 .PHONY: proto
-proto: $(STAMP) ## check the options in proto/; regenerate exchange/api and the plain client methods
+proto: $(ALL_PACKAGES) ## check the options in proto/; regenerate exchange/api and the plain client methods
 	$(BIN)/python -m exchange.codegen
 
 proto-check: $(STAMP) ## fail when generated code differs from what proto/ generates
@@ -182,7 +182,7 @@ docs: $(STAMP) ## regenerate the references, and build the manual into build/sit
 	$(BIN)/python -m tests.reference_pages
 	$(SITE)
 
-layouts: $(STAMP) ## write the byte layouts of the model as C++ for the native engine
+layouts: $(ALL_PACKAGES) ## write the byte layouts of the model as C++ for the native engine
 	LOCKSTEP_REWRITE_GOLDEN=1 $(BIN)/python -m pytest -q -p no:randomly -p no:xdist \
 	  tests/exchange/engine/native/test_layouts.py
 

@@ -12,7 +12,9 @@ import pytest
 
 from exchange.api.v1.index import HOST_OF, PER_SHARD_HOSTS
 from exchange.client.shards.routing import ROUTERS
+from exchange.codegen import order_terms
 from exchange.codegen.__main__ import CODEC_HEADER, COMMON_PROTO, generate, generate_terms
+from exchange.model.orders.term_table import Term, Unit
 from exchange.rpc.catalogue import all_rpcs
 from exchange.services.runtime.definition import load_service
 from tests.tidy_source import GENERATED, ROOT
@@ -60,6 +62,28 @@ def test_generated_code_equals_the_proto_files(tmp_path):
     assert differing(ROOT, tmp_path) == []
     for name in (COMMON_PROTO, CODEC_HEADER):
         assert (ROOT / name).read_text() == (tmp_path / name).read_text(), "run `make proto`"
+
+
+@pytest.mark.parametrize(
+    ("row", "problem"),
+    [
+        ({"proto": 8}, "proto 8 is taken"),
+        ({"fix": 110}, "fix 110 is taken"),
+        ({"fix": 38}, "fix 38 is taken"),
+        ({"option": "tif"}, "option 'tif' is taken"),
+        ({"option": "hidden"}, "option 'hidden' is taken"),
+        ({"name": "class"}, "name 'class' must be in snake_case, and not a Python keyword"),
+        ({"since": 8}, "trial: a new term goes last, with the unreleased rules version"),
+    ],
+)
+def test_a_faulty_term_is_refused_before_anything_is_written(tmp_path, monkeypatch, row, problem):
+    term = Term(**{"name": "trial", "proto": 90, "since": 99} | row, unit=Unit.COUNT, summary="")
+    for table in ("ALL_TERMS", "NAMED_TERMS"):
+        monkeypatch.setattr(order_terms, table, (*getattr(order_terms, table), term))
+
+    with pytest.raises(ValueError, match=re.escape(f"term_table.py: {problem}")):
+        generate_terms(ROOT, tmp_path)
+    assert not list(tmp_path.iterdir())
 
 
 def test_a_generated_file_that_differs_is_caught(tmp_path):

@@ -46,6 +46,8 @@ def generate(root: Path, target: Path) -> None:
 
 def generate_terms(root: Path, target: Path) -> None:
     """Write what follows from the table of order terms, and the native codec's readers."""
+    if found := [f"term_table.py: {problem}" for problem in order_terms.problems()]:
+        raise ValueError("\n".join(found))
     for name, text in {
         "model/orders/terms.py": order_terms.model(),
         "client/orders/generated.py": order_terms.client(),

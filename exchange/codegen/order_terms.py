@@ -4,15 +4,65 @@ from __future__ import annotations
 
 import re
 import textwrap
+from collections import Counter
 from collections.abc import Iterable, Iterator
-from itertools import groupby
+from itertools import groupby, pairwise
+from keyword import iskeyword
 
-from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, REPLACE_TERMS, TERMS, Term, Unit
-from exchange.model.versions.rules_version import RULES_8
+from exchange.fix.tags import Tag
+from exchange.model.orders.term_table import (
+    ALL_TERMS,
+    FLAGS,
+    LOW_FLAGS,
+    NAMED_TERMS,
+    REPLACE_TERMS,
+    TERMS,
+    Flag,
+    Term,
+    Unit,
+)
+from exchange.model.versions.rules_version import RULES_8, RULES_11
 
 _PROTO_PART = re.compile(r"(?<=do not edit\.\n).*(?=// End of the generated part)", re.DOTALL)
+_OTHER_OPTIONS = (
+    "account capacity cl_ord_id expire member price qty route side stp tif trigger type"
+)
+_OTHER_FIELDS = "account client_order_id expires_at order_id order_type price quantity side symbol"
+_OTHER_TAGS: set[str | int] = {
+    *map(int, Tag),
+    *(flag.fix for flag in FLAGS if flag.since < RULES_11),
+}
 _CHANGEABLE = [term for term in NAMED_TERMS if term.replace]
 _FIXED = [term for term in NAMED_TERMS if not term.replace]
+
+
+def problems() -> Iterator[str]:
+    """What is wrong in the table."""
+    rows: list[Term | Flag] = [*NAMED_TERMS, *FLAGS]
+    columns: dict[str, list[str | int]] = {
+        "name": [term.name for term in ALL_TERMS],
+        "proto": [term.proto for term in ALL_TERMS],
+        "replace": [term.replace for term in ALL_TERMS],
+        "option": [*(row.option for row in rows), *_OTHER_OPTIONS.split()],
+        "rest": [*(row.rest for row in rows), *_OTHER_FIELDS.split()],
+        "fix": [*(row.fix for row in rows if row.since >= RULES_11), *_OTHER_TAGS],
+    }
+    for what, values in columns.items():
+        for value, count in Counter(filter(None, values)).items():
+            if count > 1:
+                yield f"{what} {value!r} is taken; choose a free one"
+            if what != "fix" and isinstance(value, str) and not _is_name(value):
+                yield f"{what} {value!r} must be in snake_case, and not a Python keyword"
+    for before, term in pairwise(ALL_TERMS):
+        if term.since < before.since:
+            yield f"{term.name}: a new term goes last, with the unreleased rules version as `since`"
+    for flag in FLAGS:
+        if flag.bit > LOW_FLAGS and flag.since < RULES_11:
+            yield f"{flag.option}: a new flag needs the unreleased rules version as `since`"
+
+
+def _is_name(text: str) -> bool:
+    return bool(re.fullmatch("[a-z][a-z0-9_]*", text)) and not iskeyword(text)
 
 
 def _class(head: str, doc: str, fields: Iterable[str]) -> str:
@@ -31,8 +81,6 @@ def _record(name: str, table: str, doc: str, terms: Iterable[Term], *, is_change
         for since, group in groupby(rows, lambda row: row[0])
     ]
     layout, since = " | ".join(text for _, text in groups), [since for since, _ in groups]
-    if since != sorted(since):
-        raise ValueError(f"{name}: a new term goes to the end of the table, with `since`")
     head = f"{name}(msgspec.Struct, frozen=True, gc=False)"
     return f"{_class(head, doc, fields)}\n{table} = Layout({name}, {layout!r}, since={since[1:]})\n"
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple, TypeVar
 
 from sortedcontainers import SortedDict
@@ -151,6 +152,13 @@ class Records:
         """The records of a namespace in key order. Do not await while iterating."""
         space = self._spaces[namespace]
         return ((key, _unpack(space[key])) for key in space.irange(after, inclusive=(False, True)))
+
+
+def alarm_text(unreadable: Mapping[tuple[str, str], str]) -> str:
+    """Why the first record cannot be read, and the names of a few others; "" for none."""
+    first = next(iter(unreadable.values()), "")
+    others = ", ".join(f"{space} {key!r}" for space, key in islice(unreadable, 1, 4))
+    return f"{first}. {len(unreadable) - 1} more cannot be read: {others}" if others else first
 
 
 def forks(records: Records) -> list[Fork]:

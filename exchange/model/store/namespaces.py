@@ -160,3 +160,4 @@ amount, or empty while it is being booked."""
 STAGED = _add("venue.demo", "exctl", OPAQUE)
 
 SHARED_NAMESPACES = with_trait(MIRRORED)
+del _add  # a row below this line would not be mirrored

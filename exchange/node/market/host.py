@@ -27,6 +27,7 @@ from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
 from exchange.feeds.index.history import History
+from exchange.feeds.refdata.records import alarm_text
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
@@ -401,8 +402,8 @@ class MarketHost:
                 self._check_clock()
                 self._check_edition()
                 self.alarms.set("risk", self.core.feeds.risk_notices.alarm(time.time_ns()))
-                unreadable = self.core.directory.records.unreadable.values()
-                self.alarms.set("unreadable", next(iter(unreadable), ""))
+                unreadable = self.core.directory.records.unreadable
+                self.alarms.set("unreadable", alarm_text(unreadable))
                 self.alarms.set("shards", self.core.directory.shards.alarm())
                 if self._server is not None:
                     self._server.look_at_files(self.alarms.set)

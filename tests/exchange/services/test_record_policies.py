@@ -386,3 +386,11 @@ async def test_a_kill_switch_reaches_all_sub_accounts(tmp_path, problem, value):
 
         assert is_killed(v, "alice.b")
         assert {x.value for x in await v.admin.list_records("auth.inherited_stops")} == {b"true"}
+
+
+async def test_an_alarm_names_further_records(tmp_path):
+    async with venue(tmp_path) as v:
+        for key in ("1.1", "1.2", "1.3"):
+            await v.admin.put_record("instrument.former", key, b"?")
+
+        await eventually(lambda: "2 more cannot be read: instrument.former '1.2'," in node_alarm(v))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
+from exchange.feeds.refdata.records import alarm_text
 from exchange.model.store import namespaces as ns
 from exchange.rpc.access.kyc_status import POLICY_KEY
 from exchange.services.runtime.context import Context
@@ -14,15 +15,15 @@ _IDENTITY = ns.USERS, ns.KEYS, ns.SESSIONS, ns.INVITATIONS, ns.APPROVALS, ns.GAT
 
 def record_alarms(ctx: Context[Any], services: Collection[str]) -> dict[str, str]:
     """A service's alarm texts by name. The first service stands in for those in other processes."""
-    alarms: dict[str, str] = {}
+    alarms: dict[str, dict[tuple[str, str], str]] = {}
     for shard in ctx.shards:
         for (namespace, key), why in shard.directory.records.unreadable.items():
             names = _released_names(namespace, key)
             candidates = *names, ns.declared(namespace).owner, *services
             if ctx.name == next(one for one in candidates if one in services):
                 text = f"shard {shard.name}: {why}" if ctx.is_sharded else why
-                alarms.setdefault(names.get(ctx.name, "unreadable"), text)
-    return alarms
+                alarms.setdefault(names.get(ctx.name, "unreadable"), {})[namespace, key] = text
+    return {name: alarm_text(found) for name, found in alarms.items()}
 
 
 def _released_names(namespace: str, key: str) -> dict[str, str]:

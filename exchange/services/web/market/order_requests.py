@@ -31,7 +31,10 @@ def _term_units(request: Amendable, market: Market) -> dict[str, Any]:
     terms = {"trail": request.trail_basis_points or 0}
     for term in NAMED_TERMS:
         if (value := getattr(request, term.rest, None)) is not None:
-            terms[term.name] = _api_value(term, value, market)
+            terms[term.name] = units = _api_value(term, value, market)
+            if term.maximum and term.unit is not Unit.CASH and units > term.maximum:
+                most = term.shown(term.maximum, market.scale, market.qty_decimals)
+                raise invalid(_FIELD_NAMES[term.rest], f"{value} is above {most}")
     return terms
 
 
