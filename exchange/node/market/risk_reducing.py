@@ -77,4 +77,4 @@ def _serves_a_stop(put: PutRecord, records: Records) -> bool:
         return decode_record(*record, AssetTerms).only_pauses(old)
     if put.namespace == PARENTS:  # a cancel waits behind any earlier change of its parent
         return bool(records.version(PARENTS, put.key))
-    return (put.namespace, put.key) == (MARKS, "forks")  # completes the pause at a fork
+    return put.namespace == MARKS and put.key.partition("/")[0] == "forks"  # the pause at a fork

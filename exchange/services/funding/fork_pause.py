@@ -3,22 +3,23 @@
 A record, written after the pauses, names the forks that were dealt with. It is in the log with the
 terms, so an interrupted pause is repeated and the age of the store does not matter. An asset awaits
 an operator for as long as its terms are older than that record.
+
+Unreadable terms refuse every payment, but cannot be paused. Their asset gets a record of its own,
+which defers the pause until they are repaired.
 """
 
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 
-from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import ASSETS, MARKS
 from exchange.services.funding.books import RETRY_S, Books
-from exchange.services.funding.terms import terms_of
+from exchange.services.funding.terms import Terms
 
-FORKS = "forks"
+FORKS, DEFERRED, DONE = "forks", "forks/", b"paused"
 NAMED_MAX = 20
 
 
@@ -38,19 +39,29 @@ class ForkPause:
         """Catch up with the shards, and pause every asset if one has a new fork."""
         ctx = self._ctx
         await ctx.sync()
-        if not (self._books.in_use.is_set() and (forks := self._new_forks())):
-            return
-        waiting, closed = set(self._waiting()), []
+        if self._books.in_use.is_set() and (forks := self._new_forks()):
+            await self._pause_all(forks)
+        while repaired := self._repaired():
+            asset, terms = repaired.popitem()
+            await self._pause(asset, terms)
+            await ctx.put_record(MARKS, DEFERRED + asset, DONE)
+
+    async def _pause_all(self, forks: Forks) -> None:
+        ctx, waiting, closed = self._ctx, set(self._waiting()), []
         for asset in [key for key, _ in ctx.records.items(ASSETS)]:
-            with suppress(UnreadableRecord):  # such terms refuse every payment, and say why
-                if not (terms := terms_of(ctx.records, asset)).withdrawals_paused:
-                    paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
-                    await ctx.home.client.put_record(ASSETS, asset, paused)
-                elif asset not in waiting:
-                    closed.append(asset)
+            if (terms := ctx.records.decoded_or(ASSETS, asset, Terms, None)) is None:
+                await ctx.home.client.put_record(MARKS, DEFERRED + asset, b"")
+            elif not terms.withdrawals_paused:
+                await self._pause(asset, terms)
+            elif asset not in waiting:
+                closed.append(asset)
         if closed:
             await ctx.notice(f"the restored log already had withdrawals of {_named(closed)} paused")
         await ctx.put_record(MARKS, FORKS, msgspec.json.encode(forks))
+
+    async def _pause(self, asset: str, terms: Terms) -> None:
+        paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
+        await self._ctx.home.client.put_record(ASSETS, asset, paused)
 
     def report(self) -> None:
         """Raise or clear the alarm."""
@@ -67,7 +78,7 @@ class ForkPause:
     async def keep_watching(self) -> None:
         """A fork restarts the service, but not that of a shard that was down from the start."""
         while True:
-            if self._new_forks():
+            if self._new_forks() or self._repaired():
                 await self._books.exclusively(self.enforce)
             self.report()
             await asyncio.sleep(RETRY_S)
@@ -77,10 +88,23 @@ class ForkPause:
         now = known | {x.number: x.forks[-1].first_seq for x in self._ctx.shards if x.forks}
         return Forks(now) if now != known else None
 
+    def _repaired(self) -> dict[str, Terms]:
+        records, found = self._ctx.records, {}
+        for key, mark in records.items(MARKS):
+            if key.startswith(DEFERRED) and mark.value != DONE:
+                asset = key.removeprefix(DEFERRED)
+                if terms := records.decoded_or(ASSETS, asset, Terms, None):
+                    found[asset] = terms
+        return found
+
     def _waiting(self) -> list[str]:
         records = self._ctx.records
         paused_at = records.version(MARKS, FORKS)
-        return [asset for asset, terms in records.items(ASSETS) if terms.version < paused_at]
+        return [
+            asset
+            for asset, terms in records.items(ASSETS)
+            if terms.version < max(paused_at, records.version(MARKS, DEFERRED + asset))
+        ]
 
 
 def _named(assets: list[str]) -> str:

@@ -53,10 +53,11 @@ class Servicer(CustomerDesk):
             await self._books.begin()
             await self._payouts.pause.enforce()  # forks from before the first asset pause nothing
             await ctx.put_record(ASSETS, terms.asset, msgspec.json.encode(terms))
+            await self._payouts.pause.enforce()  # these may replace terms that it could not pause
             self._payouts.pause.report()
 
         await self._books.exclusively(store)
-        return pb.SetFundingAssetResponse(terms=terms.message())
+        return pb.SetFundingAssetResponse(terms=terms_of(ctx.records, terms.asset).message())
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:
         """All terms."""

@@ -189,6 +189,8 @@ async def test_withdrawals_can_be_paused_and_rejected(tmp_path, fill):
         await desk.terms(withdrawals_paused=True)
         assert await refusal(desk.terms(deposits_paused=True)) == FULL
         await desk.terms(withdrawals_paused=True, deposits_paused=True)
+        await desk.admin.put_record("funding.mark", "forks/ETH", b"")  # a deferred pause
+        assert await refusal(desk.admin.put_record("funding.mark", "handover", b"")) == FULL
         assert (await desk.review(first, "reject", note="fraud")).payment.state == "rejected"
         await call(desk.ann, "CancelWithdrawal", id=second)
         assert await desk.cash("USD") == "70"

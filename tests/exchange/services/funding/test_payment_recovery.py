@@ -106,6 +106,34 @@ async def test_nothing_is_paid_after_a_whole_restore_until_an_operator_resumes(t
         assert (alarm(d), await paused(d), d.wallet.paid()) == ("", ["ETH"], ["1.9", "0.9"])
 
 
+@pytest.mark.parametrize("repair", ["record put", "record delete, funding set"])
+async def test_terms_that_were_unreadable_at_a_fork_are_paused_once_repaired(tmp_path, repair):
+    async with funded(tmp_path) as d:
+        v = d.v
+        await d.report(incoming("a", "3"))
+        good = await v.admin.get_record("funding.asset", "BTC")
+        await v.admin.put_record("funding.asset", "BTC", b"?")
+        await v.fork(v.fork_point())
+        await v.rewound()
+        await d.terms(asset="USD")
+        await v.restart("funding")
+
+        if repair == "record put":
+            await v.admin.put_record("funding.asset", "BTC", good.value)
+        else:
+            await v.admin.delete_record("funding.asset", "BTC")
+            assert (await d.terms()).terms.withdrawals_paused
+        await v.caught_up()
+
+        assert await refusal(d.withdraw("2")) == "FAILED_PRECONDITION"
+        assert await paused(d) == ["BTC"]
+        await v.restart("funding")
+        assert "of BTC are paused" in alarm(d)
+        await d.terms()
+        await d.reaches(await d.withdraw("2"), "completed")
+        assert (alarm(d), await paused(d)) == ("", [])
+
+
 async def test_an_instruction_that_never_arrived_is_not_repeated_after_a_fork(tmp_path):
     async with funded(tmp_path) as d:
         v, wallet = d.v, d.wallet
