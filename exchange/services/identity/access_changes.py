@@ -64,7 +64,7 @@ def _decision(event: RecordChanged) -> str:
         if record.namespace == GATES and not event.deleted and record.key.isdecimal():
             return decode_record(*stored, Gate).status
     except UnreadableRecord:
-        return ""  # it grants nothing, and housekeeping raises the alarm
+        return ""  # it grants nothing, and the namespace is watched
     return ""
 
 

@@ -15,11 +15,12 @@ import sqlalchemy as sa
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.client import ClientError
-from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.feeds.refdata.records import Records, UnreadableRecord
 from exchange.model.enums import Standing
-from exchange.model.store.namespaces import APPROVALS, GATES, INVITATIONS, KEYS, SESSIONS
-from exchange.rpc.access.identities import Identities
-from exchange.rpc.access.kyc_status import BLOCKING, SUSPENDED, kyc_status
+from exchange.model.store.namespaces import APPROVALS, GATES, INVITATIONS, KEYS, SESSIONS, USERS
+from exchange.rpc.access.identities import Credential, Identities, User
+from exchange.rpc.access.kyc_status import BLOCKING, SUSPENDED, Gate, kyc_status
+from exchange.rpc.held_requests import Held
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import erase_contact, save_contact
 from exchange.services.identity.schema import (
@@ -46,6 +47,13 @@ class _Expiring(msgspec.Struct):
     expires: float = 0
     user: str = ""
     uid: str = ""
+
+
+def watch_records(records: Records) -> None:
+    """Raise the alarm for an unreadable record before anybody needs it."""
+    kinds = dict.fromkeys((KEYS, SESSIONS, INVITATIONS), Credential)
+    for namespace, kind in {USERS: User, APPROVALS: Held, GATES: Gate, **kinds}.items():
+        records.watch(namespace, kind)
 
 
 async def keep_house(ctx: Context[Config], store: Store) -> None:

@@ -16,7 +16,7 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1 import customer_service_pb2, party_service_pb2
     from exchange.api.v1.identity_service_pb2 import DESCRIPTOR
     from exchange.services.identity.accounts.servicer import AccountServicer
-    from exchange.services.identity.housekeeping import keep_house
+    from exchange.services.identity.housekeeping import keep_house, watch_records
     from exchange.services.identity.kyc.screening import Screening
     from exchange.services.identity.kyc.servicer import KycServicer
     from exchange.services.identity.kyc.transfers import monitor_transfers
@@ -32,6 +32,7 @@ async def run(ctx: Context[Config]) -> None:
         raise OperatorFault(
             "identity.sign_up needs personal_data_key_file; `exctl encryption keygen` makes a key"
         )
+    watch_records(ctx.records)
     await ctx.lease()
     store = await open_identity_store(ctx)
     screening, apis = Screening(store, ctx.config.match_score), DESCRIPTOR.services_by_name

@@ -152,11 +152,13 @@ async def test_a_service_stops_until_the_repair(tmp_path, problem, value):
         ("marketdata", "record 7", "marketdata.index"),
         ("marketdata", "unreadable", "marketdata.adjustment"),
         ("clearing", "unreadable", "clearing.request clearing.engine"),
+        ("identity", "records", "auth.user auth.key auth.session auth.invitation"),
+        ("identity", "records", "auth.approval kyc.status"),
         ("surveillance", "lists", "surveillance.owners surveillance.insiders"),
         ("surveillance", "lists", "surveillance.announcements auth.sub_accounts"),
     ],
 )
-async def test_a_skipped_record_alarms_its_owner_alone(
+async def test_a_watched_record_alarms_its_owner_alone(
     tmp_path, *, service, name, spaces, problem, value
 ):
     async with venue(tmp_path, "itch", service) as v:
@@ -394,3 +396,24 @@ async def test_an_alarm_names_further_records(tmp_path):
             await v.admin.put_record("instrument.former", key, b"?")
 
         await eventually(lambda: "2 more cannot be read: instrument.former '1.2'," in node_alarm(v))
+
+
+async def test_identity_finds_an_unreadable_user_at_its_start(tmp_path):
+    async with venue(tmp_path) as v:
+        await v.admin.put_record("auth.user", "rita", b'{"role": 7}')
+        late = await v.start_services("identity", config={"data_dir": "late"})
+
+        (alarm,) = late.runners["identity"].status().alarms
+        assert "auth.user 'rita' is damaged" in alarm
+
+
+@pytest.mark.slow
+async def test_the_alarm_of_a_mirrored_record_names_the_home_shard(tmp_path):
+    async with sharded(tmp_path, "identity") as v:
+        await v.admin.put_record("auth.user", "rita", b"?")
+        for shard in v.context("identity").shards:
+            records = shard.directory.records
+            records.watch("auth.user")
+            await eventually(records.unreadable.copy)
+
+        assert alarms_of(v, "identity")["records"].startswith("shard s1: record auth.user 'rita'")

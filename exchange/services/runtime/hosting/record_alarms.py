@@ -22,7 +22,8 @@ def record_alarms(ctx: Context[Any], services: Collection[str]) -> dict[str, str
             candidates = *names, ns.declared(namespace).owner, *services
             if ctx.name == next(one for one in candidates if one in services):
                 text = f"shard {shard.name}: {why}" if ctx.is_sharded else why
-                alarms.setdefault(names.get(ctx.name, "unreadable"), {})[namespace, key] = text
+                found = alarms.setdefault(names.get(ctx.name, "unreadable"), {})
+                found.setdefault((namespace, key), text)  # a mirrored one is repaired at home
     return {name: alarm_text(found) for name, found in alarms.items()}
 
 
