@@ -10,6 +10,7 @@ import msgspec
 
 from exchange.errors import OperatorFault
 from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.files.text import read_secret
 from exchange.model.units import NS_PER_MS
 from exchange.redaction import conceal
@@ -128,6 +129,17 @@ class Sink:
             self._refusal = f"Kafka refused a record for {message.topic()}: {error.str()}"
 
 
+def _require_terms(directory: Directory, seq: int) -> None:
+    """A record that was sent with the wrong symbol or units cannot be taken back."""
+    try:
+        directory.require_terms(0, seq)
+    except UnreadableRecord as error:
+        raise OperatorFault(
+            f"events from {seq} on wait for an instrument's former terms. `exctl service rebuild "
+            f"kafka` finds them in the events; deleting the record sends the next terms: {error}"
+        ) from error
+
+
 async def run(ctx: Context[Config]) -> None:
     """Deliver events until cancelled."""
     sink = Sink(ctx)
@@ -142,6 +154,8 @@ async def run(ctx: Context[Config]) -> None:
         if own:
             for batch in page.batches:
                 own.on_batch(batch)
+        elif page.batches:
+            _require_terms(ctx.directory, page.batches[0].head.first_seq)
         await sink.deliver(page, own or ctx.directory)
         if page.position.seq >= ctx.home.directory_position.seq:
             own = None

@@ -27,6 +27,8 @@ from exchange.services.kafka import service
 from exchange.services.kafka.checkpoint import Destination, starting_position
 from exchange.services.kafka.records import TOPICS
 from exchange.services.runtime import Position
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.test_former_terms import before_and_after
 from tests.recorder import ABC, Recorder, buy, sell
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -120,6 +122,25 @@ async def test_an_unreadable_checkpoint_skips_no_event(tmp_path, mock):
         await v.restart("kafka")
         records = await asyncio.to_thread(consume, mock.brokers, "lockstep.depth", 1)
         assert [one["qty"] for one in records] == ["7"]
+
+
+@pytest.mark.slow
+async def test_no_record_is_sent_in_the_wrong_units(tmp_path, mock):
+    config = {"kafka": {"brokers": mock.brokers, "start": "latest", "topics": ["trades"]}}
+    async with venue(tmp_path, "kafka", config=config) as v:
+        await eventually(lambda: v.context("kafka").has_checkpoint)
+        await v.host.stop()
+        await before_and_after(v)
+        for record in await v.admin.list_records("instrument.former"):
+            await v.admin.put_record("instrument.former", record.key, b"?")
+        v.host = await v.start_services("kafka", config=config)
+
+        runner = v.host.runners["kafka"]
+        assert "exctl service rebuild kafka" in str(await eventually(lambda: runner.error))
+        await exctl(v, "service", "rebuild", "kafka", "--yes", code=5)  # the alarm stays
+        records = await asyncio.to_thread(consume, mock.brokers, "lockstep.trades", 3)
+        assert sorted(f"{x['symbol']} {x['qty']}" for x in records) == ["NEW 2", *["OLD 500"] * 2]
+        runner.error = None
 
 
 async def test_another_copy_goes_on_from_the_shared_position(tmp_path, mock):
