@@ -10,6 +10,7 @@ import sys
 
 import pytest
 
+from cli.commands.trading.order import order
 from exchange.api.v1.index import HOST_OF, PER_SHARD_HOSTS
 from exchange.client.shards.routing import ROUTERS
 from exchange.codegen import order_terms
@@ -17,6 +18,8 @@ from exchange.codegen.__main__ import CODEC_HEADER, COMMON_PROTO, generate, gene
 from exchange.model.orders.term_table import Term, Unit
 from exchange.rpc.catalogue import all_rpcs
 from exchange.services.runtime.definition import load_service
+from exchange.services.web.market.account_views import Order
+from exchange.services.web.market.order_requests import NewOrder
 from tests.tidy_source import GENERATED, ROOT
 
 PROTO = """\
@@ -84,6 +87,23 @@ def test_a_faulty_term_is_refused_before_anything_is_written(tmp_path, monkeypat
     with pytest.raises(ValueError, match=re.escape(f"term_table.py: {problem}")):
         generate_terms(ROOT, tmp_path)
     assert not list(tmp_path.iterdir())
+
+
+def test_a_term_cannot_take_the_name_of_an_option_or_field(monkeypatch):
+    options = [one for verb in ("submit", "replace") for one in order.commands[verb].params]
+    used = {
+        "option": {one.name for one in options},
+        "rest": {*NewOrder.__struct_fields__, *Order.__struct_fields__},
+    }
+    terms, missed = order_terms.NAMED_TERMS, []
+    for column, names in used.items():
+        for name in sorted(names):
+            term = Term("trial", Unit.COUNT, 90, "", **{column: name})
+            monkeypatch.setattr(order_terms, "NAMED_TERMS", (*terms, term))
+            if not any(order_terms.problems()):
+                missed.append(f"{column} {name}")
+
+    assert not missed, f"add them to exchange/codegen/order_terms.py: {', '.join(missed)}"
 
 
 def test_a_generated_file_that_differs_is_caught(tmp_path):

@@ -24,10 +24,13 @@ from exchange.model.orders.term_table import (
 from exchange.model.versions.rules_version import RULES_8, RULES_11
 
 _PROTO_PART = re.compile(r"(?<=do not edit\.\n).*(?=// End of the generated part)", re.DOTALL)
-_OTHER_OPTIONS = (
-    "account capacity cl_ord_id expire member price qty route side stp tif trigger type"
-)
-_OTHER_FIELDS = "account client_order_id expires_at order_id order_type price quantity side symbol"
+_OTHER_OPTIONS = """account cacert capacity cert cl_ord_id context endpoints expire expire_ns flags
+key member operator ord_type order_id orig_cl_ord_id output price qty route shard side stp symbol
+tif timeout token_file trigger type units"""
+_OTHER_FIELDS = """account average_price cancel_reason client_order_id created_at detail expires_at
+filled_quantity fills first_order_id order_id order_type price quantity reject_reason
+remaining_quantity self_trade_prevention side status symbol time_in_force trail_basis_points
+updated_at"""
 _OTHER_TAGS: set[str | int] = {
     *map(int, Tag),
     *(flag.fix for flag in FLAGS if flag.since < RULES_11),
