@@ -31,9 +31,10 @@ inline int bytes_view(PyObject* object, Py_buffer* view, int flags) {
 template <class Object, auto Part>
 void destroy(PyObject* object) {
   auto* part = reinterpret_cast<Object*>(object)->*Part;
-  Py_BEGIN_ALLOW_THREADS
-  delete part;
-  Py_END_ALLOW_THREADS
+  {
+    py::Unlocked unlocked(true);
+    delete part;
+  }
   PyTypeObject* type = Py_TYPE(object);
   type->tp_free(object);
   Py_DECREF(type);
@@ -48,13 +49,12 @@ inline PyObject* begin_capture(State& state) {
   auto* self = reinterpret_cast<CaptureObject*>(capture_type->tp_alloc(capture_type, 0));
   if (!self) return nullptr;
   std::string refused;
-  Py_BEGIN_ALLOW_THREADS
   try {
+    py::Unlocked unlocked(true);
     self->capture = new Capture(state);
   } catch (const std::exception& e) {
     refused = e.what();
   }
-  Py_END_ALLOW_THREADS
   if (self->capture) return reinterpret_cast<PyObject*>(self);
   PyErr_SetString(capture_error, refused.c_str());
   Py_DECREF(self);
@@ -65,13 +65,12 @@ inline PyObject* capture_wait(PyObject* object, PyObject*) {
   auto* found = reinterpret_cast<BytesObject*>(bytes_type->tp_alloc(bytes_type, 0));
   if (!found) return nullptr;
   std::string lost;
-  Py_BEGIN_ALLOW_THREADS
   try {
+    py::Unlocked unlocked(true);
     found->file = capture_of(object).wait().release();
   } catch (const std::exception& e) {
     lost = e.what();
   }
-  Py_END_ALLOW_THREADS
   PyObject* view = nullptr;
   if (found->file)
     view = PyMemoryView_FromObject(reinterpret_cast<PyObject*>(found));
