@@ -46,6 +46,10 @@ async def test_every_gateway_enters_and_shows_them(tmp_path):
         assert pick(placed, " ".join(fields)) == list(fields.values())
         shown = await v.client("alice", units="display").get_order(order_id=1)
         assert trial(shown.terms)[:2] == (7, Decimal("99.5"))
+        table = " ".join(
+            (await exctl(v, "order", "show", "--member=alice", "--order-id=1")).split()
+        )
+        assert table.endswith("trial_qty 7 trial_px 99.5 trial_id x flags trial")
         refused = await rest.order("BUY", "10", "99", trialQty="501", status=400)
         assert "trialQty: 501 is above 500" in refused["detail"]
         with pytest.raises(ClientError, match=r"terms\.trial_qty: 501 is above 500"):

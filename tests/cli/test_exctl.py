@@ -220,6 +220,13 @@ def test_special_orders_are_entered_changed_and_shown(exctl: Exctl) -> None:
     )
     submit(peg, "buy", "5", "--type", "pegged", "--peg", "primary", "--offset", "-0.10")
     submit(fresh(), "buy", "5", "90.00", "--hidden", "--display", "5", code=1)
+    for name, rows in (
+        (iceberg, {"display 10"}),
+        (stop, {"trail 100bp", f"oco {iceberg}"}),
+        (peg, {"peg primary", "offset -0.1"}),
+    ):
+        table = exctl("order", "show", "--member", "alice", name).stdout
+        assert rows <= {" ".join(line.split()) for line in table.splitlines()}
     exctl.json("order", "replace", "--member", "alice", peg, "--offset", "0")
     shown = {name: exctl.json("order", "show", "--member", "alice", name) for name in (stop, peg)}
     book = exctl.json("book", symbol)

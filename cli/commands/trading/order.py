@@ -15,6 +15,7 @@ from cli.commands.trading.order_terms import (
     changed_terms_options,
     instructions_of,
     new_order_options,
+    term_cells,
     terms_of,
 )
 from cli.commands.trading.quoting import mass_quote, protect
@@ -308,11 +309,12 @@ def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None, acc
         member=member,
     )
     cells, more = order_history.order_cells(record), as_dict(record)
-    if stop_price := record.order.terms.stop_price:
-        cells["stop"] = order_history.scale_of(record).price(stop_price)
+    terms = term_cells(record.order, order_history.scale_of(record))
+    if "stop" in terms:  # its CSV column is before first_order
+        cells["stop"] = terms["stop"]
     if record.first_order_id not in {0, record.order.order_id}:
         cells["first_order"] = record.first_order_id
-    app.output.record(more.pop("order") | more, cells)
+    app.output.record(more.pop("order") | more, cells | terms)
 
 
 @order.command("list", cls=Verb)

@@ -100,7 +100,7 @@ async def find_order(
     if record.order.order_id:
         record.cancel_reason = cast("Any", await last_reason(client, record.order))
     if record.order.symbol:
-        scale = Scale.of(await client.get_instrument(record.order.symbol))
+        scale = Scale.of(await client.get_instrument(record.order.symbol)).at(record.order)
         record.display.qty_decimals = scale.qty_decimals
         record.display.price_decimals, record.display.price_offset = scale.prices
     else:

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from decimal import Decimal
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.framework.params import NUMBER, Whole
-from exchange.model.enums import OrderFlag, OrdType, StpMode
+from cli.framework.scales import Scale
+from exchange.model.enums import OrderFlag, OrdType, StpMode, TrailUnit
 from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, Unit
 
 if TYPE_CHECKING:
     from exchange.client import Terms
+    from exchange.client.messages import Order
 
 Decorated = Callable[..., Any]
 
@@ -102,3 +105,19 @@ def instructions_of(given: dict[str, Any]) -> dict[str, Any]:
         "flags": flags,
         "stp_mode": StpMode[stp.upper().replace("-", "_")] if stp else None,
     }
+
+
+def term_cells(order: Order, scale: Scale) -> dict[str, object]:
+    """The terms and flags that an order has, under the names of their options."""
+    cells: dict[str, object] = {}
+    forms: dict[Unit, Callable[[Any], object]] = {Unit.ID: str, Unit.CHOICE: str.lower}
+    for term in NAMED_TERMS:
+        if value := getattr(order.terms, term.name):
+            shown = term.shown(value, scale.prices, scale.qty_decimals)
+            cells[term.option] = forms.get(term.unit, Decimal)(shown)
+    if order.terms.trail_unit == int(TrailUnit.BASIS_POINTS):
+        cells["trail"] = f"{order.terms.trail}bp"
+    bits = order.flags | order.terms.more_flags
+    if flags := [flag.option for flag in FLAGS if bits & flag.bit]:
+        cells["flags"] = " ".join(flags)
+    return cells

@@ -136,6 +136,8 @@ async def test_the_days_orders_keep_their_decimals(tmp_path):
         listed = await exctl(v, "order", "list", "--member", "alice", "-o", "csv")
         rows = csv.DictReader(listed.splitlines())
         assert [Decimal(row["qty"]) for row in rows] == [500, 500, 2]
+        shown = await exctl(v, "order", "show", "--member", "alice", "--order-id", "2", "-o", "csv")
+        assert Decimal(next(csv.DictReader(shown.splitlines()))["qty"]) == 500
 
 
 async def test_the_terms_outlive_pruning(tmp_path):
