@@ -60,7 +60,7 @@ def set_terms(app: App, /, request_id: str | None, **given: Any) -> None:
       exctl funding set BTC --withdrawals-paused
     """
     terms = {name: value for name, value in given.items() if value is not None}
-    for row in app.call("ListFundingAssets").assets:
+    for row in app.call("ListFundingAssets", asset=given["asset"]).assets:
         if row.asset == given["asset"]:
             terms = {field.name: value for field, value in row.ListFields()} | terms
     stored = app.call("SetFundingAsset", terms=terms, request_id=request_id).terms

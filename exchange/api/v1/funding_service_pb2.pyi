@@ -147,8 +147,10 @@ class SetFundingAssetResponse(_message.Message):
     def __init__(self, terms: _Optional[_Union[FundingAsset, _Mapping]] = ...) -> None: ...
 
 class ListFundingAssetsRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("asset",)
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    asset: str
+    def __init__(self, asset: _Optional[str] = ...) -> None: ...
 
 class ListFundingAssetsResponse(_message.Message):
     __slots__ = ("assets", "custodians")

@@ -34,6 +34,7 @@ class ForkPause:
 
     def __init__(self, books: Books) -> None:
         self._books, self._ctx = books, books.ctx
+        books.ctx.records.watch(ASSETS, Terms)
 
     async def enforce(self) -> None:
         """Catch up with the shards, and pause every asset if one has a new fork."""
@@ -62,6 +63,11 @@ class ForkPause:
     async def _pause(self, asset: str, terms: Terms) -> None:
         paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
         await self._ctx.home.client.put_record(ASSETS, asset, paused)
+
+    def is_open(self, asset: str) -> bool:
+        """Whether withdrawals are neither paused nor about to be. Raises UnreadableRecord."""
+        terms = self._ctx.records.decoded(ASSETS, asset, Terms)
+        return terms is not None and not terms.withdrawals_paused and asset not in self._repaired()
 
     def report(self) -> None:
         """Raise or clear the alarm."""

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import ASSETS, MARKS
+from exchange.model.store.namespaces import MARKS
 from exchange.services.funding.accounts import (
     refused,
     require_no_kill_switch,
@@ -41,7 +41,7 @@ from exchange.services.funding.payment import (
     save,
 )
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
-from exchange.services.funding.terms import Terms, terms_of
+from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
 HANDOVER, HISTORY = "handover", "history"
@@ -170,8 +170,7 @@ class Payouts:
     async def _advance(self, key: str) -> None:
         one = await self.books.exclusively(partial(self._release, key))
         if one.state in {SENDING, UNKNOWN}:
-            terms = self._ctx.records.decoded(ASSETS, one.asset, Terms)
-            is_open = terms is not None and not terms.withdrawals_paused
+            is_open = self.pause.is_open(one.asset)
             verb: Verb = "send" if one.state == SENDING and is_open else "status"
             outcome = await self.custodians[one.custodian].withdrawal(verb, one)
             await self.books.exclusively(partial(self.apply, outcome))

@@ -60,10 +60,11 @@ class Servicer(CustomerDesk):
         return pb.SetFundingAssetResponse(terms=terms_of(ctx.records, terms.asset).message())
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:
-        """All terms."""
-        records = self._ctx.records
+        """The terms of one asset, or of all."""
+        records, wanted = self._ctx.records, request.asset.strip().upper()
+        names = [key for key, _ in records.items(ASSETS) if wanted in {"", key}]
         return pb.ListFundingAssetsResponse(
-            assets=[terms_of(records, key).message() for key, _ in records.items(ASSETS)],
+            assets=[terms_of(records, key).message() for key in names],
             custodians=self._custodians if call.principal.operator else (),
         )
 

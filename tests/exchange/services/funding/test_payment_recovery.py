@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import shutil
+from unittest.mock import AsyncMock
 
 import pytest
 
+from exchange.services.funding.fork_pause import ForkPause
+from tests.exchange.gateway.test_unreadable_records import alarms_of
+from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
@@ -115,8 +119,9 @@ async def test_terms_that_were_unreadable_at_a_fork_are_paused_once_repaired(tmp
         await v.admin.put_record("funding.asset", "BTC", b"?")
         await v.fork(v.fork_point())
         await v.rewound()
-        await d.terms(asset="USD")
+        await exctl(v, "funding", "set", "usd", "--withdrawals-open")
         await v.restart("funding")
+        assert "funding.asset 'BTC' is damaged" in alarms_of(v, "funding")["unreadable"]
 
         if repair == "record put":
             await v.admin.put_record("funding.asset", "BTC", good.value)
@@ -132,6 +137,22 @@ async def test_terms_that_were_unreadable_at_a_fork_are_paused_once_repaired(tmp
         await d.terms()
         await d.reaches(await d.withdraw("2"), "completed")
         assert (alarm(d), await paused(d)) == ("", [])
+
+
+async def test_nothing_is_sent_between_a_repair_and_its_pause(tmp_path, monkeypatch):
+    async with funded(tmp_path) as d:
+        wallet = d.wallet
+        await d.report(incoming("a", "3"))
+        wallet.is_down = True
+        await d.reaches(await d.withdraw("2"), "sending")
+        monkeypatch.setattr(ForkPause, "enforce", AsyncMock())
+        await d.admin.put_record("funding.mark", "forks/BTC", b"")
+        await d.v.caught_up()
+        before = wallet.calls
+        await eventually(lambda: wallet.calls > before + 1)
+        wallet.is_down, before = False, wallet.calls
+        await eventually(lambda: wallet.calls > before + 1 or wallet.orders)
+        assert not wallet.orders
 
 
 async def test_an_instruction_that_never_arrived_is_not_repeated_after_a_fork(tmp_path):
