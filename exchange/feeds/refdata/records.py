@@ -12,16 +12,18 @@ from sortedcontainers import SortedDict
 
 from exchange.errors import ClientFault
 from exchange.model.store.histories import Fork
-from exchange.model.store.namespaces import HISTORIES, SKIPPED, declared
+from exchange.model.store.namespaces import FORMER_TERMS, HISTORIES, SKIPPED, declared
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
 Decode = Callable[[str, bytes], T]
 
+_RECORDS_PER_STEP = 1000
 _VERSION_BYTES = 8
 """Version and value share one object: fewer cache misses, and no work for the garbage collector."""
 
 _FIX = "`exctl record put` replaces a record, and `exctl record delete` removes it"
+_TERMS_FIX = "After `exctl record delete`, earlier events show the next symbol and decimals"
 _FORK_FIX = (
     "Without it, readers never learn of lost events. Copy the fork from the event whose seq is the "
     "key, or from a backup, with `exctl record put`: see docs/internals/formats.md"
@@ -41,7 +43,7 @@ def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
     try:
         return decode_stored(what, value, kind, "it must be replaced", newest)
     except Unreadable as error:
-        fix = _FORK_FIX if namespace == HISTORIES else _FIX
+        fix = {HISTORIES: _FORK_FIX, FORMER_TERMS: _TERMS_FIX}.get(namespace, _FIX)
         raise UnreadableRecord(f"{error}. {fix}") from error
 
 
@@ -126,9 +128,18 @@ class Records:
 
     def watch(self, namespace: str, kind: Any = Any, decode: Decode[object] | None = None) -> None:
         """Check a namespace's records now and as they change, as JSON unless `decode` is given."""
+        for _ in self.watch_in_steps(namespace, kind, decode):
+            pass
+
+    def watch_in_steps(
+        self, namespace: str, kind: Any, decode: Decode[object] | None = None
+    ) -> Iterator[None]:
+        """As `watch`, for a large namespace. The caller may await between steps."""
         check = self._watched[namespace] = decode or partial(decode_record, namespace, kind=kind)
-        for key in self._spaces[namespace]:
+        for count, key in enumerate(list(self._spaces[namespace]), 1):
             self._read(namespace, key, check, None)
+            if count % _RECORDS_PER_STEP == 0:
+                yield
 
     def require(self, namespace: str, is_needed: Callable[[str], bool] = bool) -> None:
         """Raise UnreadableRecord if a record with a needed key was found to be unreadable."""

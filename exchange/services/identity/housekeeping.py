@@ -49,11 +49,12 @@ class _Expiring(msgspec.Struct):
     uid: str = ""
 
 
-def watch_records(records: Records) -> None:
+async def watch_records(records: Records) -> None:
     """Raise the alarm for an unreadable record before anybody needs it."""
     kinds = dict.fromkeys((KEYS, SESSIONS, INVITATIONS), Credential)
     for namespace, kind in {USERS: User, APPROVALS: Held, GATES: Gate, **kinds}.items():
-        records.watch(namespace, kind)
+        for _ in records.watch_in_steps(namespace, kind):
+            await asyncio.sleep(0)
 
 
 async def keep_house(ctx: Context[Config], store: Store) -> None:

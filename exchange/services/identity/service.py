@@ -32,7 +32,7 @@ async def run(ctx: Context[Config]) -> None:
         raise OperatorFault(
             "identity.sign_up needs personal_data_key_file; `exctl encryption keygen` makes a key"
         )
-    watch_records(ctx.records)
+    ctx.spawn(watch_records(ctx.records))
     await ctx.lease()
     store = await open_identity_store(ctx)
     screening, apis = Screening(store, ctx.config.match_score), DESCRIPTOR.services_by_name

@@ -135,8 +135,8 @@ def _require_terms(directory: Directory, seq: int) -> None:
         directory.require_terms(0, seq)
     except UnreadableRecord as error:
         raise OperatorFault(
-            f"events from {seq} on wait for an instrument's former terms. `exctl service rebuild "
-            f"kafka` finds them in the events; deleting the record sends the next terms: {error}"
+            f"events from {seq} on could get the wrong symbol or decimals. First run `exctl "
+            f"service rebuild kafka`, which sends everything again from event 1. Cause: {error}"
         ) from error
 
 

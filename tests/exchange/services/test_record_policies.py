@@ -403,7 +403,7 @@ async def test_identity_finds_an_unreadable_user_at_its_start(tmp_path):
         await v.admin.put_record("auth.user", "rita", b'{"role": 7}')
         late = await v.start_services("identity", config={"data_dir": "late"})
 
-        (alarm,) = late.runners["identity"].status().alarms
+        (alarm,) = await eventually(lambda: late.runners["identity"].status().alarms)
         assert "auth.user 'rita' is damaged" in alarm
 
 
