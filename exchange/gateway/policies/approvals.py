@@ -22,7 +22,6 @@ from exchange.rpc.access.permissions import STAFF_ROLES, Permission, allows, den
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe, rpc_named
 from exchange.rpc.held_requests import (
-    FIRST_KINDS,
     LIFETIME_S,
     POLICY_KEY,
     TERMS,
@@ -152,8 +151,7 @@ class Approvals:
         ):
             return False
         if rules.approval_case == "policy":  # only weakening it needs a second person
-            now = self._records.decoded_or(POLICIES, POLICY_KEY, list[str], FIRST_KINDS) or []
-            return not covered(now) <= covered(request.kinds)
+            return not covered(self._kinds()) <= covered(request.kinds)
         if not waits(self._records, rules.approval, caller):
             return False
         if rules.approval_case == "user":

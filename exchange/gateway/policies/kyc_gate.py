@@ -141,7 +141,9 @@ class KycGate:
             except UnreadableRecord:
                 if not disables:
                     raise
-                status = ""
+                # Replace an unreadable status: a repair could bring back its `reopens`.
+                key = str(find_account(self._directory, request.member, request.account).account_id)
+                status = SUSPENDED if self._directory.records.version(GATES, key) else ""
             if status:
                 if not disables:
                     raise _blocked(request, status, "be enabled")

@@ -5,7 +5,9 @@ If the log loses one that took access away, it is made again. One that gave acce
 
 from __future__ import annotations
 
+import asyncio
 import time
+from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -31,6 +33,8 @@ from exchange.services.runtime.state.store import Store
 
 KEPT_NS = 90 * 86_400 * NS_PER_S
 REVOKED, DISABLED = "revoked", "disabled"
+REPAIR_POLL_S = 0.05
+_RESTRICTIONS = {REVOKED, DISABLED, *BLOCKING}
 _RECORDS = kinds_of(RecordChanged)
 
 
@@ -69,9 +73,13 @@ def _decision(event: RecordChanged) -> str:
 
 
 def store_changes(db: sa.Connection, directory: Directory, rows: list[dict[str, Any]]) -> None:
-    """Replace earlier decisions."""
+    """Replace earlier decisions. A repair does not replace a restriction that waits for it."""
     for row in rows:
-        db.execute(CHANGES.delete().filter_by(namespace=row["namespace"], key=row["key"]))
+        name = {"namespace": row["namespace"], "key": row["key"]}
+        waiting = CHANGES.select().filter_by(**name, is_lost=True)
+        if row["decision"] not in _RESTRICTIONS and db.execute(waiting).first():
+            continue
+        db.execute(CHANGES.delete().filter_by(**name))
         db.execute(CHANGES.insert().values(row))
         if row["namespace"] == GATES:
             claim(db, directory, int(row["key"]))
@@ -80,24 +88,38 @@ def store_changes(db: sa.Connection, directory: Directory, rows: list[dict[str, 
 
 
 async def decide_again(ctx: Context[Any], store: Store) -> None:
-    """Work off the rows that are marked as lost."""
-    repeated, named = [], []
+    """Work off the rows that are marked as lost. That of an unreadable record stays."""
+    repeated, named, waiting = [], [], {}
     for row in await store.rows(CHANGES.select().filter_by(is_lost=True).order_by("seq")):
         what = {KEYS: "API key", SESSIONS: "session", USERS: "user"}.get(row.namespace, "")
         name = row.key if what else "/".join(account_names(ctx.directory, int(row.key)))
         text = f"{what or 'KYC of'} {name} {row.decision}"
         try:
-            if row.decision not in {REVOKED, DISABLED, *BLOCKING}:
+            if row.decision not in _RESTRICTIONS:
                 named.append(text)
             elif await _restrict(ctx, row.namespace, row.key, row.decision):
                 repeated.append(text)
         except UnreadableRecord:
-            named.append(text)
+            waiting[row.namespace, row.key] = text
     if repeated:
         await ctx.notice(f"lost decisions that were applied again: {'; '.join(repeated)}")
     if named:
         await ctx.notice(f"lost decisions that are yours to make again: {'; '.join(named)}")
-    await store.execute(CHANGES.delete().filter_by(is_lost=True))
+    is_done = [(CHANGES.c.namespace != space) | (CHANGES.c.key != key) for space, key in waiting]
+    await store.execute(CHANGES.delete().filter_by(is_lost=True).where(*is_done))
+    if waiting:
+        texts = "; ".join(waiting.values())
+        await ctx.notice(f"lost decisions that wait for the repair of their records: {texts}")
+        ctx.spawn(_decide_after_repair(ctx, store, set(waiting)))
+
+
+async def _decide_after_repair(
+    ctx: Context[Any], store: Store, records: set[tuple[str, str]]
+) -> None:
+    while True:
+        await asyncio.sleep(REPAIR_POLL_S)
+        if records - ctx.records.unreadable.keys():
+            return await decide_again(ctx, store)
 
 
 async def _restrict(ctx: Context[Any], namespace: str, key: str, decision: str) -> bool:
@@ -106,8 +128,9 @@ async def _restrict(ctx: Context[Any], namespace: str, key: str, decision: str) 
     changed: Credential | User
     if namespace == GATES:
         member, account = account_names(ctx.directory, int(key))
-        if not member or kyc_status(records, int(key)) == decision:
-            return False
+        with suppress(UnreadableRecord):  # the decision replaces it
+            if not member or kyc_status(records, int(key)) == decision:
+                return False
         request = SetKycStatusRequest(member=member, account=account, status=decision)
         await ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
         await ctx.sync()

@@ -21,6 +21,7 @@ from exchange.services.identity.housekeeping import sweep
 from tests.cli.conftest import run
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
+from tests.waiting import eventually
 
 NEWER = b'{"format": 2, "status": "approved", "uid": "", "role": "admin", "shard": "s1"}'
 UNREADABLE = "UNREADABLE_RECORD"
@@ -85,7 +86,10 @@ async def test_an_unreadable_approval_policy_requires_every_approval(tmp_path):
         await v.admin.put_record("auth.policy", "approvals", NEWER)
         for call in (cash(one, "5"), one.create_user("two", "admin"), one.require_approval([])):
             assert await refusal(call) == "APPROVAL_REQUIRED"
-        await one.require_approval(["busts", "cash", "roles"])
+        every = (await one.list_approvals()).kinds.split(",")
+        weaker = [kind for kind in every if kind != "terms"]
+        assert await refusal(one.require_approval(weaker)) == "APPROVAL_REQUIRED"
+        await one.require_approval(every)
         assert (await v.admin.get_record("auth.policy", "approvals")).value[:8] == b'["busts"'
 
         key = (await v.admin.list_approvals()).approvals[0].id
@@ -118,9 +122,11 @@ async def test_unreadable_kyc_records_block_withdrawals(tmp_path):
         assert not await swept(v)
 
         await v.admin.put_record("kyc.status", "1", NEWER)
-        await v.admin.update_account("alice", "alice", "disabled")
         assert await refusal(v.admin.update_account("alice", "alice", "active")) == UNREADABLE
+        await v.admin.update_account("alice", "alice", "disabled")
+        assert not v.node.core.directory.records.unreadable
         await decide(v, "approved")
+        assert await is_rejected(v)
         await v.admin.update_account("alice", "alice", "active")
 
 
@@ -140,6 +146,29 @@ async def test_unreadable_users_and_keys_prove_nothing_and_are_kept(tmp_path):
             assert name[0] in await swept(v)
             await v.admin.put_record(*name, good)
             assert (await rita.whoami()).role == "risk"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("namespace", ["auth.user", "auth.key"])
+async def test_a_lost_revocation_waits_for_the_repair_of_its_record(tmp_path, namespace):
+    async with venue(tmp_path, "identity", secure=True) as v:
+        token = await v.user_token("rita", "risk")
+        name = namespace, "rita" if namespace == "auth.user" else token.partition(":")[0]
+        good = (await v.admin.get_record(*name)).value
+        await v.admin.put_record(*name, NEWER)
+        point = v.fork_point()
+        await v.admin.delete_record(*name)
+        for _ in range(2):  # the same backup twice
+            await v.caught_up()
+            await v.fork(point)
+            await v.rewound()
+            await v.restart("identity")
+            assert "wait for the repair" in " ".join(v.context("identity").notices.current())
+
+            await v.admin.put_record(*name, good)
+            await eventually(lambda: v.node.core.directory.records.get(*name).value != good)
+            with pytest.raises(ClientError, match=r"revoked|disabled"):
+                await v.client(token=token).whoami()
 
 
 async def test_unreadable_fairness_settings_stop_orders_but_not_cancels(tmp_path):
