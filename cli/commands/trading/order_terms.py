@@ -108,7 +108,7 @@ def instructions_of(given: dict[str, Any]) -> dict[str, Any]:
 
 
 def term_cells(order: Order, scale: Scale) -> dict[str, object]:
-    """The terms and flags that an order has, under the names of their options."""
+    """The terms and flags that an order has, under their `option` names in the term table."""
     cells: dict[str, object] = {}
     forms: dict[Unit, Callable[[Any], object]] = {Unit.ID: str, Unit.CHOICE: str.lower}
     for term in NAMED_TERMS:
