@@ -102,7 +102,8 @@ INHERITED = _add("auth.inherited_stops", "node", REFUSED, DISK_FULL_PUT)
 POLICIES = _add("auth.policy", "node", CLOSED, MIRRORED)
 """Admins change these only by their RPCs, each of which also repairs its record."""
 GATES = _add("kyc.status", "identity", CLOSED, MIRRORED | DISK_FULL_STOP)
-"""If unreadable, the account cannot withdraw and is suspended, until `exctl kyc decide`."""
+"""If unreadable, the account cannot withdraw and is suspended, until `exctl kyc decide`.
+Disabling the account also replaces the record, with the status `suspended`."""
 PARTIES = _add("parties", "identity", OPAQUE, MIRRORED)
 """Says whether the identity service holds party data. The data itself is not in the log."""
 BROKER_LIMITS = _add("identity.broker_limits", "identity", REFUSED)

@@ -84,13 +84,15 @@ def store_changes(db: sa.Connection, directory: Directory, rows: list[dict[str, 
         if row["namespace"] == GATES:
             claim(db, directory, int(row["key"]))
     if rows:
-        db.execute(CHANGES.delete().where(CHANGES.c.ts_ns < rows[-1]["ts_ns"] - KEPT_NS))
+        is_old = CHANGES.c.ts_ns < rows[-1]["ts_ns"] - KEPT_NS
+        db.execute(CHANGES.delete().filter_by(is_lost=False).where(is_old))
 
 
 async def decide_again(ctx: Context[Any], store: Store) -> None:
     """Work off the rows that are marked as lost. That of an unreadable record stays."""
     repeated, named, waiting = [], [], {}
-    for row in await store.rows(CHANGES.select().filter_by(is_lost=True).order_by("seq")):
+    lost = await store.rows(CHANGES.select().filter_by(is_lost=True).order_by("seq"))
+    for row in lost:
         what = {KEYS: "API key", SESSIONS: "session", USERS: "user"}.get(row.namespace, "")
         name = row.key if what else "/".join(account_names(ctx.directory, int(row.key)))
         text = f"{what or 'KYC of'} {name} {row.decision}"
@@ -105,11 +107,17 @@ async def decide_again(ctx: Context[Any], store: Store) -> None:
         await ctx.notice(f"lost decisions that were applied again: {'; '.join(repeated)}")
     if named:
         await ctx.notice(f"lost decisions that are yours to make again: {'; '.join(named)}")
-    is_done = [(CHANGES.c.namespace != space) | (CHANGES.c.key != key) for space, key in waiting]
-    await store.execute(CHANGES.delete().filter_by(is_lost=True).where(*is_done))
+
+    def forget(db: sa.Connection) -> None:
+        for namespace, key in {(row.namespace, row.key) for row in lost} - waiting.keys():
+            db.execute(CHANGES.delete().filter_by(namespace=namespace, key=key, is_lost=True))
+
+    await store.write(forget)
     if waiting:
-        texts = "; ".join(waiting.values())
-        await ctx.notice(f"lost decisions that wait for the repair of their records: {texts}")
+        await ctx.notice(
+            "lost decisions that wait for the repair of their records; delete those, or write them "
+            f"as revoked or disabled: {'; '.join(waiting.values())}"
+        )
         ctx.spawn(_decide_after_repair(ctx, store, set(waiting)))
 
 

@@ -17,6 +17,7 @@ from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
 from exchange.feeds.refdata.records import Record, Records, UnreadableRecord
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
+from exchange.services.identity import access_changes
 from exchange.services.identity.housekeeping import sweep
 from tests.cli.conftest import run
 from tests.service_rig import refusal, venue
@@ -150,7 +151,10 @@ async def test_unreadable_users_and_keys_prove_nothing_and_are_kept(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("namespace", ["auth.user", "auth.key"])
-async def test_a_lost_revocation_waits_for_the_repair_of_its_record(tmp_path, namespace):
+async def test_a_lost_revocation_waits_for_the_repair_of_its_record(
+    tmp_path, monkeypatch, namespace
+):
+    monkeypatch.setattr(access_changes, "KEPT_NS", 0)
     async with venue(tmp_path, "identity", secure=True) as v:
         token = await v.user_token("rita", "risk")
         name = namespace, "rita" if namespace == "auth.user" else token.partition(":")[0]
@@ -158,12 +162,14 @@ async def test_a_lost_revocation_waits_for_the_repair_of_its_record(tmp_path, na
         await v.admin.put_record(*name, NEWER)
         point = v.fork_point()
         await v.admin.delete_record(*name)
-        for _ in range(2):  # the same backup twice
+        for other in ("sam", "tom"):  # the same backup twice
             await v.caught_up()
             await v.fork(point)
             await v.rewound()
             await v.restart("identity")
             assert "wait for the repair" in " ".join(v.context("identity").notices.current())
+            await v.admin.create_user(other, "risk")  # prunes older decisions
+            await v.caught_up()
 
             await v.admin.put_record(*name, good)
             await eventually(lambda: v.node.core.directory.records.get(*name).value != good)
