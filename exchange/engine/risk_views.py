@@ -19,6 +19,7 @@ from exchange.model.money.risk import (
     Restriction,
     RiskReference,
 )
+from exchange.model.money.valuation import ValuationChanged
 
 
 class BalanceView(NamedTuple):
@@ -110,7 +111,12 @@ class RiskView(NamedTuple):
 
 
 class InstrumentRiskView(NamedTuple):
-    """An instrument's margin terms and matching rules. `mark` is what positions are valued at."""
+    """An instrument's margin terms and matching rules. `mark` is the valuation price.
+
+    Attributes:
+        source, priced_ns: its `PriceSource`, and when that last gave a price; 0 = unknown.
+        lowest, highest: the protection prices of a sale and a buy; 0 = there are none.
+    """
 
     margin: MarginTerms
     mark: int
@@ -118,6 +124,11 @@ class InstrumentRiskView(NamedTuple):
     rules: MatchingRules
     band: PriceBandChanged
     is_ipo: int
+    valuation: ValuationChanged = ValuationChanged(0)
+    source: int = 0
+    priced_ns: int = 0
+    lowest: int = 0
+    highest: int = 0
 
 
 class RunawayView(NamedTuple):

@@ -24,6 +24,7 @@ from exchange.model.money.margin import SetMarginTerms, SetMarks
 from exchange.model.money.perpetual import PerpetualCommand
 from exchange.model.money.risk_command import RiskCommand
 from exchange.model.money.transfer import SetObligations, SetWithdrawalHold, Transfer
+from exchange.model.money.valuation import SetPriceProtection
 from exchange.model.orders.quote_protection import SetQuoteProtection
 from exchange.model.orders.retirement import RetirementCommand
 from exchange.model.orders.term_table import LOW_FLAGS
@@ -107,6 +108,8 @@ class CommandKind(IntEnum):
     SET_PERPETUAL = 128
     SET_LEVERAGE = 129
     MOVE_MARGIN = 130
+
+    SET_PRICE_PROTECTION = 140
 
     ACTIVATE_RULES = 90
     SET_ID_WINDOW = 91
@@ -457,6 +460,7 @@ Command = (
     | ExerciseOption
     | SetMatchingRules
     | SetIpo
+    | SetPriceProtection
     | StartHistory
     | SetRunawayLimits
     | PerpetualCommand

@@ -274,6 +274,7 @@ class CancelReason(IntEnum):
     QUOTE_PROTECTION = 44
     MOVED = 45
     UNFUNDED = 46
+    STALE_PRICE = 47
 
 
 class Allocation(IntEnum):

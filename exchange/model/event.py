@@ -40,6 +40,7 @@ from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, 
 from exchange.model.money.perpetual import PerpetualEvent
 from exchange.model.money.risk_event import RiskEvent
 from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.orders.order_state import OrderState as OrderState  # noqa: PLC0414 - told on here
 from exchange.model.orders.quote_protection import QuoteProtectionChanged
 from exchange.model.orders.retirement import RetirementEvent
@@ -131,6 +132,8 @@ class EventKind(IntEnum):
     LEVERAGE_CHANGED = 124
     MARGIN_MOVED = 125
     FUNDING_FIXED = 126
+    MARGIN_WARNING = 127
+    VALUATION_CHANGED = 128
 
     RULES_ACTIVATED = 90
     ID_WINDOW_CHANGED = 91
@@ -470,6 +473,7 @@ Event = (
     | MatchingRulesChanged
     | PriceBandChanged
     | IpoChanged
+    | ValuationChanged
     | RunawayLimitsChanged
     | RunawayAlert
     | PositionLimitAdjusted

@@ -78,6 +78,7 @@ class RejectReason(IntEnum):
     NO_INDEX_PRICE = 355
     ORDER_MISMATCH = 356
     AMBIGUOUS_CL_ORD_ID = 357
+    STALE_PRICE = 358
 
     BELOW_MIN_ORDER_QTY = 401
     ABOVE_MAX_ORDER_QTY = 402
@@ -265,6 +266,7 @@ TEXT: dict[RejectReason, str] = {
     "the account or the order id",
     RejectReason.NO_INDEX_PRICE: "the instrument has no current index price, which index stops "
     "and new positions in perpetuals need",
+    RejectReason.STALE_PRICE: "the instrument has no trustworthy price",
     RejectReason.INSTRUMENT_EXPIRED: "trading ended at the instrument's expiry",
     RejectReason.PRICE_SCALE_MISMATCH: "prices must be in the instrument's own scale, and marked "
     "PRICE_SCALED exactly when that is not 1e-9",

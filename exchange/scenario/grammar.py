@@ -215,6 +215,7 @@ COMMANDS: dict[str, Form] = {
             " lead lead_share"
         ),
     ),
+    "protect": Form("protect SYMBOL 10%", (2, 2)),
     "ipo": Form("ipo SYMBOL start|release", (2, 2)),
     "runaway": Form(
         "runaway MEMBER [account=NAME] [window=+1m] [loss=1000] [executions=50] ...",
@@ -226,7 +227,8 @@ COMMANDS: dict[str, Form] = {
         (1, 1),
         _set(
             "fund tiers leverage interval interest interest_clamp funding_cap impact basis_window"
-            " basis_cap price_band liquidation_fee request_id"
+            " basis_cap price_band liquidation_fee premium_period open_interest_cap fund_budget"
+            " backstop request_id"
         ),
     ),
     "leverage": Form(

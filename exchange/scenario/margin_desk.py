@@ -19,6 +19,7 @@ from exchange.model.money.margin import (
     SuppliedMark,
 )
 from exchange.model.money.transfer import Obligation, SetObligations
+from exchange.model.money.valuation import SetPriceProtection
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario import lifecycle
@@ -134,6 +135,11 @@ class MarginDesk:
             *_values(keys, "lead_share", basis_points),
         )
         return self._venue.apply(SetMatchingRules(rules, *self._by()))
+
+    def protect(self, words: Words) -> list[Event]:
+        """`protect SYMBOL 10%`."""
+        number, bp = self._instrument(words.args[0]).instrument_id, basis_points(words.args[1])
+        return self._venue.apply(SetPriceProtection(number, bp, 1, *self._by()))
 
     def ipo(self, words: Words) -> list[Event]:
         """`ipo SYMBOL start|release`."""

@@ -50,6 +50,10 @@ _TERMS: dict[str, tuple[str, Callable[[str], object]]] = {
     "basis_cap": ("basis_cap", to_rate),
     "price_band": ("price_band", to_rate),
     "liquidation_fee": ("liquidation_fee", to_rate),
+    "premium_period": ("premium_period_ns", nanoseconds),
+    "open_interest_cap": ("open_interest_cap", _cash),
+    "fund_budget": ("fund_budget", _cash),
+    "backstop": ("backstop_ns", nanoseconds),
 }
 
 

@@ -67,7 +67,7 @@ class Perpetuals:
 
         `fund` is the member whose cash is the insurance fund, at first "insurance". `tiers` are
         rows of largest value, leverage and maintenance rate. Rates are fractions, and
-        `funding_interval` and `basis_window` are durations.
+        `funding_interval`, `basis_window`, `premium_period` and `backstop` are durations.
         """
         a.check_names("argument", terms, _TERMS)
         number = self._log.directory.listing(symbol).instrument_id
@@ -166,9 +166,9 @@ def _term(name: str, value: Any) -> object:
             return tuple(map(_tier, value if isinstance(value, list | tuple) else [value]))
         case "default_leverage":
             return a.unsigned(name, value, 16)
-        case "funding_interval" | "basis_window":
+        case "funding_interval" | "basis_window" | "premium_period" | "backstop":
             return a.nanoseconds(value)
-        case "impact_notional":
+        case "impact_notional" | "open_interest_cap" | "fund_budget":
             return a.money(name, value)
         case "interest_rate":
             return a.scaled(name, value, p.RATE_DECIMALS, 31)

@@ -19,6 +19,7 @@ from exchange.model.money.margin import (
     SuppliedMark,
 )
 from exchange.model.money.transfer import Obligation, SetObligations
+from exchange.model.money.valuation import SetPriceProtection
 from exchange.scenario import lifecycle
 from exchange.sim import arguments as a
 from exchange.sim.log import OPERATOR, Log
@@ -111,6 +112,12 @@ class RiskControls:
         fields = self._fields(MatchingRules, rules, symbol)
         made = MatchingRules(self._log.directory.listing(symbol).instrument_id, **fields)
         return self._log.administer(SetMatchingRules(made, "", OPERATOR))
+
+    def set_price_protection(self, symbol: str, protection_bp: int = 1_000) -> Result:
+        """Let no incoming order trade further than this from the valuation price; 0 = any."""
+        instrument_id = self._log.directory.listing(symbol).instrument_id
+        width = a.unsigned("protection_bp", protection_bp, 31)
+        return self._log.administer(SetPriceProtection(instrument_id, width, 1, "", OPERATOR))
 
     def limit_band(self, symbol: str) -> tuple[Decimal, Decimal] | None:
         """The limit down and limit up prices, if they apply."""

@@ -21,7 +21,10 @@ from exchange.model.money.margin import (
 )
 from exchange.model.money.risk import AccountLimits, FeeSchedule
 from exchange.model.money.transfer import Obligation, SetObligations, Transfer, TransferLeg
+from exchange.model.money.valuation import SetPriceProtection
 from exchange.model.orders.terms import ChangedTerms
+from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.units import CASH_SCALE
 from tests.fuzz.asset_market import ASSETS, MEMBERS, SECOND, AssetMarket
 from tests.recorder import START_NS
@@ -63,7 +66,7 @@ class MarginMarket(AssetMarket):
     def opening(self):
         *found, last = super().opening()
         ipo = [SetIpo(self.pick(SHARE, 6), 1, *self.by())] * self.pick(0, 0, 0, 1)
-        return [*found, *ipo, last, self.terms(), self.matching()]
+        return [*found, *ipo, last, self.terms(), self.matching(), self.protection()]
 
     def commands(self):
         found = super().commands()
@@ -72,6 +75,7 @@ class MarginMarket(AssetMarket):
                 *(self.terms, self.marks, self.marks, self.marks, self.owed, self.exercise),
                 *(self.exercise, self.matching, self.runaway, self.release, self.release),
                 *(self.limits, self.fees, self.pause, self.ex_date, self.bust, self.move_stop),
+                self.protection,
             )()
             found += draw if isinstance(draw, list) else [draw]
         return found
@@ -97,6 +101,13 @@ class MarginMarket(AssetMarket):
             for x in super().exits()
             for qty in [self.pick(self.qty(), x.order.order_qty)]
         ]
+
+    def protection(self):
+        setting = self.pick(0, 100, 500, 3_000, 9_001), self.pick(0, 1, 1)
+        return self.pick(
+            SetPriceProtection(self.pick(*self.favoured), *setting, *self.by()),
+            PutRecord(ANY_VERSION, POLICIES, "edition", self.pick(b'"0.3"', b'"0.4"'), *self.by()),
+        )
 
     def move_stop(self):
         order = self.pick(*self.orders)

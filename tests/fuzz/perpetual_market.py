@@ -74,6 +74,10 @@ class PerpetualMarket(MarginMarket):
             basis_window_ns=self.pick(1, 30) * SECOND,
             basis_cap=self.pick(0, 5 * PERCENT),
             price_band=self.pick(5, 25, 50) * PERCENT,
+            premium_period_ns=self.pick(1, 60) * SECOND,
+            open_interest_cap=self.pick(0, 0, 0, 300 * unit),
+            fund_budget=self.pick(0, 0, 3 * unit),
+            backstop_ns=self.pick(0, 2, 60) * SECOND,
         )
         return SetPerpetual(terms, *self.by())
 

@@ -196,6 +196,7 @@ class CancelReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CANCEL_REASON_QUOTE_PROTECTION: _ClassVar[CancelReason]
     CANCEL_REASON_MOVED: _ClassVar[CancelReason]
     CANCEL_REASON_UNFUNDED: _ClassVar[CancelReason]
+    CANCEL_REASON_STALE_PRICE: _ClassVar[CancelReason]
 
 class BreakerScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -278,6 +279,7 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_NO_INDEX_PRICE: _ClassVar[RejectReason]
     REJECT_REASON_ORDER_MISMATCH: _ClassVar[RejectReason]
     REJECT_REASON_AMBIGUOUS_CL_ORD_ID: _ClassVar[RejectReason]
+    REJECT_REASON_STALE_PRICE: _ClassVar[RejectReason]
     REJECT_REASON_BELOW_MIN_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: _ClassVar[RejectReason]
@@ -520,6 +522,7 @@ CANCEL_REASON_QUOTE_REPLACED: CancelReason
 CANCEL_REASON_QUOTE_PROTECTION: CancelReason
 CANCEL_REASON_MOVED: CancelReason
 CANCEL_REASON_UNFUNDED: CancelReason
+CANCEL_REASON_STALE_PRICE: CancelReason
 BREAKER_SCOPE_UNSPECIFIED: BreakerScope
 BREAKER_SCOPE_NONE: BreakerScope
 BREAKER_SCOPE_INSTRUMENT: BreakerScope
@@ -590,6 +593,7 @@ REJECT_REASON_ORDER_SUSPENDED: RejectReason
 REJECT_REASON_NO_INDEX_PRICE: RejectReason
 REJECT_REASON_ORDER_MISMATCH: RejectReason
 REJECT_REASON_AMBIGUOUS_CL_ORD_ID: RejectReason
+REJECT_REASON_STALE_PRICE: RejectReason
 REJECT_REASON_BELOW_MIN_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: RejectReason

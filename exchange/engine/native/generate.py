@@ -22,7 +22,7 @@ from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
 from exchange.model.market import matching_rules, runaway
-from exchange.model.money import margin, perpetual, risk
+from exchange.model.money import margin, perpetual, risk, valuation
 from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
@@ -30,7 +30,10 @@ from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECE
 from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
+from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
+from exchange.model.venue.editions import PROTECTING_EDITIONS
+from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_8,
@@ -78,6 +81,7 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     runaway.RunawayMeasure,
     perpetual.PaymentCause,
     perpetual.MarginMode,
+    valuation.PriceSource,
     CommandKind,
     EventKind,
 )
@@ -118,6 +122,11 @@ _CONSTANTS = {
     "kOpenOrdersMax": perpetual.OPEN_ORDERS_MAX,
     "kSliceSteps": perpetual.SLICE_STEPS,
     "kSlicePayments": perpetual.SLICE_PAYMENTS,
+    "kSliceWarnings": perpetual.SLICE_WARNINGS,
+    "kProtectionBp": valuation.PROTECTION_BP,
+    "kProtectionMaxBp": valuation.PROTECTION_MAX_BP,
+    "kGuardSteps": valuation.GUARD_STEPS,
+    "kThinVolume": valuation.THIN_VOLUME,
     "kWholeRate": perpetual.RATE_SCALE,
     "kPerpetualRateMax": perpetual.RATE_MAX,
     "kWarningBp": runaway.WARNING_BP,
@@ -127,6 +136,8 @@ _DURATIONS = {
     "kLateRequestsNs": LATE_REQUESTS_NS,
     "kMarkValidMaxNs": margin.MARK_VALID_MAX_NS,
     "kSliceGapNs": perpetual.SLICE_GAP_NS,
+    "kWarningRepeatNs": perpetual.WARNING_REPEAT_NS,
+    "kGuardReviewNs": valuation.GUARD_REVIEW_NS,
     "kLimitWindowNs": matching_rules.LIMIT_WINDOW_NS,
     "kLimitStateNs": matching_rules.LIMIT_STATE_NS,
     "kRunawayWindowMaxNs": runaway.RUNAWAY_WINDOW_MAX_NS,
@@ -160,7 +171,7 @@ def generate() -> str:
     fifths = ", ".join(map(str, margin.SCENARIO_FIFTHS))
     parts.append(f"inline constexpr int kScenarioFifths[] = {{{fifths}}};")
     parts.append(f"inline constexpr uint32_t kMoreFlags[] = {{{', '.join(map(str, MORE_FLAGS))}}};")
-    parts.append(_minor_units())
+    parts.extend((_minor_units(), _editions()))
     parts.extend(_enum(kind) for kind in _ENUMS)
     done: dict[str, None] = {}
     for layout in _layouts():
@@ -174,6 +185,14 @@ def generate() -> str:
     parts.append(_commands())
     parts.append("}  // namespace lockstep\n")
     return "\n".join(parts)
+
+
+def _editions() -> str:
+    values = ", ".join(f'R"({value.decode()})"' for value in PROTECTING_EDITIONS)
+    return (
+        f'inline constexpr std::string_view kPolicies = "{POLICIES}", kEditionKey = "{EDITION}";\n'
+        f"inline constexpr std::string_view kProtectingEditions[] = {{{values}}};\n"
+    )
 
 
 def _minor_units() -> str:

@@ -13,6 +13,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
 from exchange.model.market.runaway import RunawayLimits
 from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
 from exchange.model.wire import margin_records as m
 from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
@@ -145,6 +146,11 @@ class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
     rules: MatchingRules
     band: PriceBandChanged
     is_ipo: int
+    valuation: ValuationChanged
+    source: int
+    priced_ns: int
+    lowest: int
+    highest: int
 
 
 class RunawayRow(msgspec.Struct, frozen=True, gc=False):
@@ -196,8 +202,9 @@ TRADE_VIEW = Layout(
 VENUE_CASH = Layout(VenueCashRow, "amount i256, currency name")
 INSTRUMENT_RISK: Layout[InstrumentRiskRow] = Layout(
     InstrumentRiskRow,
-    "margin record, mark i64, supplied record, rules record, band record, is_ipo u8",
-    *(m.MARGIN_TERMS, m.MARK_CHANGED, m.MATCHING_RULES, m.PRICE_BAND),
+    "margin record, mark i64, supplied record, rules record, band record, is_ipo u8,"
+    "valuation record, source u8, priced_ns u64, lowest i64, highest i64",
+    *(m.MARGIN_TERMS, m.MARK_CHANGED, m.MATCHING_RULES, m.PRICE_BAND, m.VALUATION),
 )
 RUNAWAY: Layout[RunawayRow] = Layout(
     RunawayRow,

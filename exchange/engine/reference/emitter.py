@@ -59,6 +59,7 @@ class Emitter:
                     self.emit(level)
                 if bbo is not None:
                     bbos.append(bbo)
+                    self._state.note_quotes(self._state.listings[instrument_id])
                 phase = self._state.listings[instrument_id].phase
                 if phase in CALL_PHASES:
                     self._state.calls_touched.add(instrument_id)

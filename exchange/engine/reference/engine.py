@@ -89,6 +89,7 @@ from exchange.engine.reference.retirement.retire import after_entry, before_entr
 from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.margin_terms import MARGIN_RULES
+from exchange.engine.reference.risk.price_guard import GUARD_RULES
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
 from exchange.engine.reference.risk.runaway import RUNAWAY_RULES
@@ -184,6 +185,7 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **MARGIN_RULES,
     **EXERCISE_RULES,
     **MATCHING_RULES,
+    **GUARD_RULES,
     **RUNAWAY_RULES,
     **CONTRACT_RULES,
     **MARGIN_REQUEST_RULES,

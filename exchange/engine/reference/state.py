@@ -21,17 +21,18 @@ from exchange.engine.reference.book.stop_index import StopIndex
 from exchange.engine.reference.control.matching_state import (
     BandSample,
     OptionState,
+    PriceGuard,
     no_matching_state,
 )
 from exchange.engine.reference.control.session_state import SessionState
-from exchange.engine.reference.control.timers import TimerKind, Timers
+from exchange.engine.reference.control.timers import TimerKind, Timers, later
 from exchange.engine.reference.dark.dark_book import DarkBook
 from exchange.engine.reference.orders.bracket_book import BracketBook
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.idempotency import NAMING, RememberedOrder, RememberedRequest
 from exchange.engine.reference.orders.order_names import OrderNames
 from exchange.engine.reference.orders.quote_book import QuoteBook
-from exchange.engine.reference.perpetuals.books import Contract, PerpetualBooks
+from exchange.engine.reference.perpetuals.books import Backstop, Contract, PerpetualBooks
 from exchange.engine.reference.retirement.retired_ids import RetiredIds
 from exchange.engine.reference.risk.risk_books import RiskBooks
 from exchange.engine.retirement_views import RetiredId
@@ -51,6 +52,7 @@ from exchange.model.market.dark import is_dark
 from exchange.model.market.instrument import Account, Instrument, Member
 from exchange.model.market.trading_rules import DayEnd
 from exchange.model.money.margin import MarginTerms, MarkChanged, SuppliedMark
+from exchange.model.money.valuation import GUARD_REVIEW_NS, ValuationChanged
 from exchange.model.orders.identity import former_id_key, id_key
 from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.model.reject import RejectReason
@@ -97,6 +99,7 @@ class Listing:
     __slots__ = (
         "book",
         "dark",
+        "guard",
         "instrument",
         "last_price",
         "last_qty",
@@ -143,6 +146,12 @@ class Listing:
         self.matching = no_matching_state(number)
         self.samples: deque[BandSample] = deque()
         self.perpetual: Contract | None = None
+        self.guard = PriceGuard(ValuationChanged(number))
+
+    @property
+    def is_guarded(self) -> bool:
+        """Whether it has a guard price, or takes its first price as one."""
+        return bool(self.guard.valuation.price or self.guard.valuation.protection_bp)
 
     @property
     def contract(self) -> Contract:
@@ -321,10 +330,34 @@ class State:
         self.timers.discard(listing.supplied.until_ts_ns, TimerKind.MARK_EXPIRY, number)
         listing.supplied = MarkChanged(0, SuppliedMark(number))
 
+    def note_quotes(self, listing: Listing) -> None:
+        """Have the guard price reviewed if the quotes may move or confirm it."""
+        if listing.is_guarded:
+            (bid, _, ask, _), valuation = listing.book.bbo(), listing.guard.valuation
+            is_near = bid <= valuation.high and ask >= valuation.low
+            if bid and ask and (not is_near or valuation.low == valuation.high):
+                self._review_guard_soon(listing)
+
+    def note_price(self, listing: Listing, price: int) -> None:
+        """The same for a trade."""
+        guard = listing.guard
+        if guard.valuation.low < price < guard.valuation.high:
+            guard.strays = 0
+        elif listing.is_guarded:
+            guard.strays = min(guard.strays + 1, 2)
+            self._review_guard_soon(listing)
+
+    def _review_guard_soon(self, listing: Listing) -> None:
+        due_ns = later(self.now_ns, GUARD_REVIEW_NS)
+        if not listing.guard.review_ns and due_ns > self.now_ns:
+            listing.guard.review_ns = due_ns
+            self.timers.add(due_ns, TimerKind.GUARD_REVIEW, listing.instrument.instrument_id)
+
     def put_contract(self, contract: Contract) -> None:
         """Make an instrument a perpetual."""
         number = contract.terms.instrument_id
         self.listings[number].perpetual = self.perpetuals.contracts[number] = contract
+        self.perpetuals.backstops[number] = Backstop(number)
 
     def in_perpetuals(self, account_id: int, currency: str) -> int:
         """An account's money in its wallet and isolated margins."""

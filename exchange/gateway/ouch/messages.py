@@ -84,7 +84,8 @@ CANCEL_CODES: dict[int, bytes] = {
         b"M": "MOVED",
         b"Q": "SELF_TRADE_PREVENTION",
         b"H": "CANCEL_ON_TRADING_HALT",
-        b"S": "KILL_SWITCH CANCELED_BY_OPERATOR FORCED_LIQUIDATION EMERGENCY_CLOSE UNFUNDED",
+        b"S": "KILL_SWITCH CANCELED_BY_OPERATOR FORCED_LIQUIDATION EMERGENCY_CLOSE UNFUNDED "
+        "STALE_PRICE",
     }.items()
     for name in names.split()
 }

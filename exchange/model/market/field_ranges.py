@@ -10,6 +10,7 @@ from exchange.model.money.risk import (
     RATE_MAX,
     SHARE_MAX_BP,
 )
+from exchange.model.money.valuation import PROTECTION_MAX_BP
 from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX, QTY_DECIMALS_MAX, QTY_MAX
 
 _RANGES = {
@@ -71,6 +72,7 @@ _RANGES = {
     "mark_price index_price": "within the instrument's price range",
     "scenarios": "empty, or 10 prices of an option",
     "valid_ns": "above 0 and at most 7 days",
+    "protection_bp": f"0 to {PROTECTION_MAX_BP}",
     "limit_band_bp": f"0 to {BASIS_POINTS - 1}",
     "limit_window_ns limit_state_ns": "at most 1h",
     "top_min_qty top_max_qty min_allocation_qty": f"0 to {LARGE_QTY_MAX:,} smallest units",

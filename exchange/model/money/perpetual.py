@@ -22,7 +22,9 @@ OPEN_ORDERS_MAX = 200
 SLICE_GAP_NS = 4 * NS_PER_MS
 SLICE_STEPS = 8
 SLICE_PAYMENTS = 64
-"""A slice makes so many liquidation steps and funding payments; orders run between slices."""
+SLICE_WARNINGS = 32
+"""A slice makes so many liquidation steps, funding payments and warnings; orders run in between."""
+WARNING_REPEAT_NS = 3_600 * NS_PER_S
 
 
 class PaymentCause(IntEnum):
@@ -75,6 +77,11 @@ class PerpetualTerms(msgspec.Struct, frozen=True, gc=False):
         basis_cap: how far the mark can be from the index.
         price_band: how far through the mark an order can be priced.
         liquidation_fee: paid to the insurance fund on the value that a liquidation closes.
+        premium_period_ns: a lasting premium is paid once in this time, whatever the interval.
+        open_interest_cap: the most that all long positions can be worth, in cash units; 0 = any.
+        fund_budget: the most that the fund spends on this market's deficits in 24 hours;
+            0 = half of the fund, or all of it if no other perpetual shares it.
+        backstop_ns: how long the fund carries deficits that the book does not take.
     """
 
     instrument_id: int
@@ -90,6 +97,10 @@ class PerpetualTerms(msgspec.Struct, frozen=True, gc=False):
     basis_cap: int = 300_000
     price_band: int = 5_000_000
     liquidation_fee: int = 500_000
+    premium_period_ns: int = 8 * 3_600 * NS_PER_S
+    open_interest_cap: int = 0
+    fund_budget: int = 0
+    backstop_ns: int = 60 * NS_PER_S
 
     def fault(self) -> str:
         """Name of the first field that is out of range, or ""."""
@@ -106,6 +117,10 @@ class PerpetualTerms(msgspec.Struct, frozen=True, gc=False):
             ("basis_cap", self.basis_cap <= RATE_MAX),
             ("price_band", 1 <= self.price_band <= RATE_MAX),
             ("liquidation_fee", self.liquidation_fee <= RATE_MAX),
+            ("premium_period_ns", NS_PER_S <= self.premium_period_ns <= DAY_NS),
+            ("open_interest_cap", self.open_interest_cap <= NOTIONAL_MAX),
+            ("fund_budget", self.fund_budget <= NOTIONAL_MAX),
+            ("backstop_ns", self.backstop_ns <= DAY_NS),
         )
         return next((name for name, valid in checks if not valid), "")
 
@@ -199,5 +214,16 @@ class FundingFixed(msgspec.Struct, frozen=True, gc=False):
     open_interest: int
 
 
+class MarginWarning(msgspec.Struct, frozen=True, gc=False):
+    """A pool is near its maintenance margin. `instrument_id` is its largest position."""
+
+    account_id: int
+    instrument_id: int
+    is_isolated: int
+    equity: int
+    maintenance: int
+    currency: str
+
+
 PerpetualCommand = SetPerpetual | SetLeverage | MoveMargin
-PerpetualEvent = PerpetualChanged | LeverageChanged | MarginMoved | FundingFixed
+PerpetualEvent = PerpetualChanged | LeverageChanged | MarginMoved | FundingFixed | MarginWarning

@@ -36,6 +36,9 @@ DEFAULTS: Final = {
     "cash_accounts": Default(
         _FROM_04, "a new account spends only what it holds", is_safeguard=True
     ),
+    "price_protection": Default(
+        _FROM_04, "no order trades more than 10 % from the valuation price"
+    ),
     "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
     "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),
     "binance_checks_stops": Default(
@@ -82,6 +85,12 @@ DEFAULTS: Final = {
 def default_of(edition: str, key: str) -> Value:
     """The value that an edition gives a setting."""
     return DEFAULTS[key].values[EDITIONS.index(edition)]
+
+
+PROTECTING_EDITIONS: Final = tuple(
+    f'"{name}"'.encode() for name in EDITIONS if default_of(name, "price_protection")
+)
+"""The values of the edition's record under which the engine protects prices by default."""
 
 
 def keys_of_table(table: str) -> dict[str, str]:

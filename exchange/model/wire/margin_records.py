@@ -8,7 +8,7 @@ from exchange.model.command import CommandKind as C
 from exchange.model.event import EventKind as E
 from exchange.model.layout import Layout
 from exchange.model.market import corporate_action, matching_rules, runaway
-from exchange.model.money import margin, transfer
+from exchange.model.money import margin, transfer, valuation
 
 MARGIN_TERMS = Layout(
     margin.MarginTerms,
@@ -16,10 +16,11 @@ MARGIN_TERMS = Layout(
     "maintenance_amount u128, spread_group_id u32, spread_initial_amount u128,"
     "spread_maintenance_amount u128, option_bp u32, option_floor_bp u32, scan_bp u32",
 )
+SCENARIO_PRICE = Layout(margin.ScenarioPrice, "price i64")
 SUPPLIED_MARK = Layout(
     margin.SuppliedMark,
     "instrument_id u32, mark_price i64, index_price i64, scenarios list",
-    Layout(margin.ScenarioPrice, "price i64"),
+    SCENARIO_PRICE,
 )
 MARK_CHANGED = Layout(margin.MarkChanged, "until_ts_ns u64, mark record", SUPPLIED_MARK)
 OBLIGATION = Layout(transfer.Obligation, "account_id u32, amount i256, currency name")
@@ -41,6 +42,11 @@ RUNAWAY_LIMITS = Layout(
 POSITION_LIMIT = Layout(
     corporate_action.PositionLimitAdjusted, "account_id u32, instrument_id u32, max_position i64"
 )
+VALUATION = Layout(
+    valuation.ValuationChanged,
+    "instrument_id u32, protection_bp u32, is_explicit u8, price i64, low i64, high i64,"
+    "is_stale u8, withheld_price i64",
+)
 
 _BY = "request_id id, operator name"
 
@@ -56,6 +62,9 @@ MARGIN_COMMANDS: dict[int, Layout[Any]] = {
     ),
     C.SET_MATCHING_RULES: Layout(
         matching_rules.SetMatchingRules, f"rules record, {_BY}", MATCHING_RULES
+    ),
+    C.SET_PRICE_PROTECTION: Layout(
+        valuation.SetPriceProtection, f"instrument_id u32, protection_bp u32, is_explicit u8, {_BY}"
     ),
     C.SET_IPO: Layout(matching_rules.SetIpo, f"instrument_id u32, collecting u8, {_BY}"),
     C.SET_RUNAWAY_LIMITS: Layout(runaway.SetRunawayLimits, f"limits record, {_BY}", RUNAWAY_LIMITS),
@@ -79,6 +88,7 @@ MARGIN_EVENTS: dict[int, Layout[Any]] = {
         matching_rules.MatchingRulesChanged, "rules record", MATCHING_RULES
     ),
     E.PRICE_BAND_CHANGED: PRICE_BAND,
+    E.VALUATION_CHANGED: VALUATION,
     E.IPO_CHANGED: Layout(matching_rules.IpoChanged, "instrument_id u32, collecting u8"),
     E.RUNAWAY_LIMITS_CHANGED: Layout(runaway.RunawayLimitsChanged, "limits record", RUNAWAY_LIMITS),
     E.RUNAWAY_ALERT: Layout(

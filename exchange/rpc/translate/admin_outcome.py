@@ -24,6 +24,7 @@ _WITH_FIGURES = {
     RejectReason.INSUFFICIENT_POSITION,
     RejectReason.CREDIT_LIMIT_EXCEEDED,
     RejectReason.NO_INDEX_PRICE,
+    RejectReason.STALE_PRICE,
     RejectReason.POSITION_LIMIT_EXCEEDED,
     RejectReason.NOT_EXERCISABLE,
 }

@@ -22,6 +22,7 @@ from exchange.model.money import perpetual
 from exchange.model.money.margin import MarkChanged
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.money.risk_event import VariationSettled
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.term_table import TERMS, Unit
 from exchange.model.reject import RejectReason
@@ -32,6 +33,7 @@ from exchange.services.runtime import lookups
 _ORIGIN = ("principal", "role", "credential", "address", "gateway", "action")
 _CASH = frozenset(
     {"amount", "balance", "equity", "requirement", "credit_limit", "target", "max_loss"}
+    | {"maintenance", "open_interest_cap", "fund_budget"}
 )
 _CASH_ENDINGS = ("_fee", "_amount", "max_notional")
 _RATES = (
@@ -103,7 +105,7 @@ def _in_words(event: Event, directory: Directory) -> dict[str, Any]:
             scale = PriceScale(CASH_DECIMALS if is_cash else 0)
             figures = {"reached": scale.text(event.value), "limit": scale.text(event.limit)}
             return {"measure": RunawayMeasure(measure).name, **figures}
-        case PriceBandChanged(instrument_id=number):
+        case PriceBandChanged(instrument_id=number) | ValuationChanged(instrument_id=number):
             bands = {"low": event.low, "high": event.high}
             return {k: v and lookups.price_text(directory, number, v) for k, v in bands.items()}
         case MarkChanged(mark=mark):

@@ -38,6 +38,8 @@ def test_a_supplied_mark_goes_stale(market):
     market.set_mark("ABC", "101.5", valid="10s")
     assert market.mark("ABC") == Decimal("101.5")
     market.advance("10s")
+    assert market.mark("ABC") == Decimal("101.5")
+    market.set_mark("ABC")
     assert market.mark("ABC") == 100
 
 

@@ -45,7 +45,7 @@ inline void enter_dark(State&, Emitter&, Listing&, Order*);
 inline bool retry_dark(State&, Emitter&, Listing&);
 inline void publish_interest(State&, Emitter&);
 // margin.hpp
-inline void settle_variation(State&, Emitter&);
+inline void settle_variation(State&, Emitter&, const Listing* only = nullptr);
 inline void postpone_liquidations(State&, uint64_t until_ns);
 // phase.hpp
 inline void step(State&, Emitter&, Listing&, int phase, Why, uint64_t length_ns = 0);

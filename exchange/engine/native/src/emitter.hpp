@@ -108,7 +108,10 @@ class Emitter {
   [[gnu::always_inline]] bool levels_of(Listing& l) {
     bool moved = l.book.changes([this](const LevelChanged& c) { emit(c); });
     l.book.is_dirty = false;
-    if ((l.is_mark_kept | l.is_corridor_kept) && moved) state_.stakes.mark_may_move(l);
+    if (moved) {
+      if (l.is_mark_kept | l.is_corridor_kept) state_.stakes.mark_may_move(l);
+      state_.note_quotes(l, l.book.shown().bid, l.book.shown().ask);
+    }
     if (is_call(l.phase)) state_.calls_touched.insert(l.id());
     if (l.phase == Phase::CONTINUOUS_ && (Book::is_crossed(l.book.shown()) || l.book.has_market_orders()))
       broken("book_not_crossed instrument_id=", l.id());

@@ -225,13 +225,19 @@ class Engine {
       case TimerKind::EXPIRY:
         return expire_instrument(s, out, *s.listing(id));
       case TimerKind::MARK_EXPIRY:
-        return expire_supplied(s, out, *s.listing(id));
+        return lapse_supplied(s, out, *s.listing(id));
       case TimerKind::PRICE_BAND:
         return band_is_due(*s.listing(id));
       case TimerKind::FUNDING:
         return perp::fix_funding(s, out, *s.listing(id));
       case TimerKind::PERPETUAL_SLICE:
         return perp::run_slice(s, out);
+      case TimerKind::BACKSTOP:
+        return perp::start_round(s);
+      case TimerKind::MARGIN_WARNING:
+        return perp::warning_is_due(s, id);
+      case TimerKind::GUARD_REVIEW:
+        return review_guard(s, out, *s.listing(id));
       case TimerKind::MARGIN_SWEEP:
         return sweep(s, out);
       case TimerKind::LIQUIDATION:

@@ -214,7 +214,9 @@ class Queries {
   }
   void instrument_risk(uint32_t id) {
     if (const Listing* l = s_.listing(id))
-      row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band, l->matching.is_ipo});
+      row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band, l->matching.is_ipo,
+                            l->guard.valuation, source_of(*l).first, source_of(*l).second, protection_price(*l, Side::SELL_),
+                            protection_price(*l, Side::BUY_)});
   }
   void obligations(uint32_t account_id) {
     auto show = [&](const ObligationChanged& r) { row(r); };

@@ -130,6 +130,7 @@ struct State {
   std::optional<std::pair<uint32_t, Change>> refused;  // the account and the change that were last refused
   std::set<uint32_t> halts_touched;
   PerpetualBooks perpetuals;
+  int stale_count = 0;  // instruments without a trustworthy price (R19.4)
 
   // Retirement (retirement/retire.hpp)
   WindowRow window{{kIdsPerMember, kHorizonS, kRecent}, 0, 0, 1, 1};
@@ -221,9 +222,27 @@ struct State {
     has_cross_margin |= l.has_margin_terms();
   }
 
+  // Has the guard price reviewed if the quotes may move or confirm it.
+  [[gnu::always_inline]] void note_quotes(Listing& l, int64_t bid, int64_t ask) {
+    const ValuationChanged& v = l.guard.valuation;
+    if (l.is_guarded && (bid > v.high || ask < v.low || v.low == v.high) && bid && ask) review_guard_soon(l);
+  }
+  void note_quotes(Listing& l) { note_quotes(l, l.book.bids.best_price(), l.book.asks.best_price()); }
+  // The same for a trade in a guarded instrument.
+  [[gnu::always_inline]] void note_price(Listing& l, int64_t price) {
+    PriceGuard& g = l.guard;
+    g.strays = g.valuation.low < price && price < g.valuation.high ? 0 : g.strays ? 2 : 1;
+    if (g.strays) review_guard_soon(l);
+  }
+  [[gnu::noinline]] void review_guard_soon(Listing& l) {
+    uint64_t due_ns = later(now_ns(), kGuardReviewNs);
+    if (!l.guard.review_ns && due_ns > now_ns()) timers.insert({l.guard.review_ns = due_ns, TimerKind::GUARD_REVIEW, l.id()});
+  }
+
   void put_contract(const Contract& contract) {
     Listing& l = at(contract.terms.instrument_id);
     l.perpetual = &(perpetuals.contracts[l.id()] = {contract});
+    l.perpetual->backstop.instrument_id = l.id();
     l.derive_flags();
   }
   // An account's money in its wallet and isolated margins.

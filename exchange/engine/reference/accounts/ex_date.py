@@ -14,6 +14,7 @@ from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
+from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import schedule_sweep
@@ -166,6 +167,7 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
     listing.last_price = lowered(listing.last_price)
     out.emit(LastPriceAdjusted(listing.instrument.instrument_id, listing.last_price))
     convert_session(state, listing, lowered)
+    restart_guard(state, out, listing, lowered(listing.guard.valuation.price))
     take_back(listing, aside)
     restart_band(listing)
     schedule_sweep(state)

@@ -14,7 +14,7 @@ from typing import Any
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_of
 from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.marks import quoted_mark
+from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.risk.requirements import Level, has_own_margin, own_margin, share
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import measures
@@ -38,6 +38,7 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
+from exchange.model.enums import Side
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 
 _NO_HOLDING = Holding()
@@ -149,7 +150,15 @@ def instrument_risk(state: State, instrument_id: int) -> InstrumentRiskView | No
     matching = listing.matching
     prices = (quoted_mark(listing), listing.supplied)
     return InstrumentRiskView(
-        listing.margin, *prices, matching.rules, matching.band, matching.is_ipo
+        listing.margin,
+        *prices,
+        matching.rules,
+        matching.band,
+        matching.is_ipo,
+        listing.guard.valuation,
+        *source_of(listing),
+        protection_price(listing, Side.SELL),
+        protection_price(listing, Side.BUY),
     )
 
 

@@ -30,6 +30,7 @@ from exchange.engine.reference.control.phase_change import (
 from exchange.engine.reference.control.phase_table import AFTER_CALL, CALL_PHASES
 from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.stale_orders import drop_crossing_orders
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import ClosingPriceSource, Phase
 from exchange.model.market.auction_event import AuctionExtended, ClosingPrice
@@ -49,7 +50,7 @@ def move_on(state: State, out: Emitter, listing: Listing, to: Phase, why: Why) -
     if to == Phase.CONTINUOUS and listing.session.halted_from == Phase.CLOSING_AUCTION:
         lead_to(state, out, listing, to)  # AT_THE_CLOSE orders go on waiting
     if _uncross_is_due(listing, to):
-        found = _found(state, listing, to, why)
+        found = _found(state, out, listing, to, why)
         if found.price and not listing.instrument.band().holds(found.price):
             if listing.session.is_extended:
                 move(state, out, listing, Phase.HALTED, (BY_ENGINE, "uncross outside the band"))
@@ -70,7 +71,7 @@ def uncross_before_close(state: State, out: Emitter, listing: Listing, why: Why)
     """On the way to CLOSED: uncross a call, unless its price lies outside the static band."""
     if listing.phase not in CALL_PHASES or listing.matching.is_ipo:
         return
-    found = _found(state, listing, Phase.CLOSED, why)
+    found = _found(state, out, listing, Phase.CLOSED, why)
     if found.price and not listing.instrument.band().holds(found.price):
         return
     uncross(state, out, listing, found)
@@ -116,13 +117,14 @@ def _uncross_is_due(listing: Listing, to: Phase) -> bool:
     )
 
 
-def _found(state: State, listing: Listing, to: Phase, why: Why) -> Uncross:
+def _found(state: State, out: Emitter, listing: Listing, to: Phase, why: Why) -> Uncross:
     """What the uncross executes: nothing if the schedule ends the day's last call as it begins."""
     session = listing.session
     length_ns = session.call_length_ns
     begins = length_ns > 0 and session.call_end_ns == later(state.now_ns, length_ns)
     if begins and to != Phase.CONTINUOUS and why[0] == BY_SCHEDULE:
         return Uncross()
+    drop_crossing_orders(state, out, listing)
     return indicated(state, listing)
 
 

@@ -100,6 +100,18 @@ def approach_of(state: State, listing: Listing, side: int, bound: int) -> Approa
     return Approach(side, bound, displayed, dynamic_band(state, listing))
 
 
+def price_taken(state: State, listing: Listing, side: int, price: int, qty: int) -> int:
+    """Price of the order that an incoming one of these terms would take first; 0 if none.
+
+    Whose orders stand there does not matter: STP acts only when orders meet.
+    """
+    approach = approach_of(state, listing, side, price)
+    resting = listing.book.opposite(side).next_resting(qty, approach.admits)
+    if resting is None or not is_in_reach(side, price, resting.price):
+        return 0
+    return approach.price_of(resting)
+
+
 def executable_qty(state: State, listing: Listing, incoming: Order, met_max: int = MET_MAX) -> int:
     """What a live incoming order that is not in the book would execute now, 0 .. leaves_qty."""
     bound = bound_of(listing, incoming)

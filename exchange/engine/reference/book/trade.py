@@ -60,6 +60,7 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
     trade_id, instrument_id = state.last_trade_id, buy.instrument_id
     if not is_dark(buy.flags):
         listing.record_print(price, qty)
+        state.note_price(listing, price)
         least_qty = listing.session.rules.min_closing_qty
         note_late_trade(listing.session.late, state.now_ns, trade_id, (price, qty), least_qty)
         _trail(state, listing, price)

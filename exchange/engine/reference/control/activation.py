@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.retirement.retire import start_retiring
+from exchange.engine.reference.risk.price_guard import follow_edition
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason
@@ -38,6 +39,8 @@ def _convert(state: State, version: int) -> None:
 def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
     out.emit(RulesActivated(command.version, state.rules_version))
     _convert(state, command.version)
+    follow_edition(state, out)
+    state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning
 
 
 def start_under(state: State, command: ActivateRules) -> None:

@@ -11,12 +11,12 @@ from collections.abc import Iterable
 
 import msgspec
 
-from exchange.engine.reference.auctions.call_end import closing_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import expire
 from exchange.engine.reference.retirement.retire import begin_trading_day
 from exchange.engine.reference.risk.margin import settle_variation
+from exchange.engine.reference.risk.settlement_price import close_valuation
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, InstrumentStatus, TimeInForce
 from exchange.model.event import InstrumentChanged, TradingDayChanged
@@ -48,7 +48,7 @@ def end_trading_day(state: State, out: Emitter, ended_ns: int) -> None:
 
 def roll_over(state: State, out: Emitter, listing: Listing) -> None:
     """Begin an instrument's next day, from its closing price."""
-    _take_over_closing_price(out, listing)
+    _take_over_closing_price(state, out, listing)
     session = listing.session
     session.auction_close = session.levels_tripped = 0
     session.has_traded = session.is_barred = False
@@ -57,10 +57,10 @@ def roll_over(state: State, out: Emitter, listing: Listing) -> None:
     state.calls_touched.add(listing.instrument.instrument_id)
 
 
-def _take_over_closing_price(out: Emitter, listing: Listing) -> None:
+def _take_over_closing_price(state: State, out: Emitter, listing: Listing) -> None:
     # A midpoint trade may lie between two ticks; the reference price is on one.
     instrument = listing.instrument
-    price = closing_price(listing)[0] // instrument.tick_size * instrument.tick_size
+    price = close_valuation(state, out, listing) // instrument.tick_size * instrument.tick_size
     if price in (0, instrument.reference_price) or instrument.status != InstrumentStatus.ACTIVE:
         return
     listing.instrument = msgspec.structs.replace(instrument, reference_price=price)

@@ -12,6 +12,8 @@ from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel, expire
+from exchange.engine.reference.risk.marks import mark_of
+from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.risk.sweep import expire_supplied
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, OrderFlag, PegType, Phase, TrailUnit
@@ -107,6 +109,8 @@ def _follow_prices(state: State, out: Emitter, listing: Listing, former: Instrum
     if is_adjusted or is_repriced or not listing.is_active:
         listing.option_state.kept_quote = 0
         expire_supplied(state, out, number)
+        named = instrument.reference_price if is_repriced else 0
+        restart_guard(state, out, listing, named or mark_of(listing))
     restart_band(listing)
 
 

@@ -10,6 +10,8 @@ from exchange.engine.reference.control.phase_change import stop_call_timers
 from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.marks import mark_of
+from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.state import State
 from exchange.model.enums import Allocation, Phase
 from exchange.model.market.matching_rules import (
@@ -72,6 +74,7 @@ def _set_ipo(state: State, out: Emitter, command: SetIpo) -> None:
         begin_call(state, out, listing, Phase.OPENING_AUCTION, (command.operator, "IPO"))
     elif listing.phase == Phase.OPENING_AUCTION:
         move_on(state, out, listing, Phase.CONTINUOUS, (command.operator, "IPO released"))
+        restart_guard(state, out, listing, mark_of(listing))
 
 
 MATCHING_RULES: dict[type, AdminRule] = {

@@ -1,4 +1,4 @@
-"""What an instrument remembers for its matching rules, and an option for its mark."""
+"""What an instrument remembers for its matching rules and its valuation price."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ import msgspec
 
 from exchange.model.enums import Side
 from exchange.model.market.matching_rules import MatchingRules, PriceBandChanged
+from exchange.model.money.margin import ScenarioPrice
+from exchange.model.money.valuation import ValuationChanged
 
 
 class TopOrder(msgspec.Struct, gc=False):
@@ -73,3 +75,23 @@ class OptionState(msgspec.Struct, gc=False):
     kept_quote: int = 0
     split_num: int = 1
     split_den: int = 1
+
+
+class PriceGuard(msgspec.Struct, gc=False):
+    """What keeps one trade from moving the valuation price (R19).
+
+    Attributes:
+        valuation: as last published.
+        review_ns: when the guard's timer is due; 0 = it is not set.
+        supplied_ns: when prices were last supplied.
+        strays: trades in a row outside the guard's range, counted up to 2.
+        is_stated: 1 = an operator has named the day's settlement price.
+        scenarios: an option's lapsed scenario prices.
+    """
+
+    valuation: ValuationChanged
+    review_ns: int = 0
+    supplied_ns: int = 0
+    strays: int = 0
+    is_stated: int = 0
+    scenarios: tuple[ScenarioPrice, ...] = ()

@@ -52,6 +52,9 @@ def move(state: State, out: Emitter, listing: Listing, phase: Phase, why: Why) -
         session.halted_from = previous
     listing.phase = phase.value
     _note_close(state, listing, phase)
+    if phase in OPEN_PHASES:
+        listing.guard.is_stated = 0
+        state.note_quotes(listing)
     if phase == Phase.CONTINUOUS and state.brackets.exits:
         for order in state.open_orders.by_instrument.get(instrument_id, {}).values():
             state.brackets.note(order)

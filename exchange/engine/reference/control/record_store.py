@@ -11,10 +11,12 @@ import itertools
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.risk.price_guard import follow_edition
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import (
     ANY_VERSION,
     RECORD_BYTES_MAX,
@@ -24,6 +26,7 @@ from exchange.model.store.record_store import (
     RecordChanged,
     StoredRecord,
 )
+from exchange.model.venue.venue_settings import EDITION
 
 
 def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -> None:
@@ -45,6 +48,8 @@ def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -
         out.emit(RecordChanged(0, record))
     else:
         write_record(state, out, command)
+        if (command.namespace, command.key) == (POLICIES, EDITION):
+            follow_edition(state, out)
 
 
 def write_record(state: State, out: Emitter, command: PutRecord) -> None:
@@ -117,6 +122,8 @@ def delete_record(state: State, out: Emitter, command: DeleteRecord) -> None:
     """Delete a record that exists."""
     state.record_bytes -= _size(state.records.pop((command.namespace, command.key)))
     out.emit(RecordChanged(1, _written(state, out, command, b"")))
+    if (command.namespace, command.key) == (POLICIES, EDITION):
+        follow_edition(state, out)
 
 
 RECORD_RULES: dict[type, AdminRule] = {DeleteRecord: AdminRule(_judge_delete, delete_record)}

@@ -35,7 +35,11 @@ from exchange.engine.reference.perpetuals.contracts import (
     judge_update,
     settle_perpetual,
 )
+from exchange.engine.reference.risk.margin import settle_variation
+from exchange.engine.reference.risk.price_guard import restart_guard, take_edition
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
+from exchange.engine.reference.risk.settlement_price import settlement_of
+from exchange.engine.reference.risk.shortfall import price_text
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import (
@@ -71,7 +75,7 @@ from exchange.model.money.risk_event import AccountLimitsChanged
 from exchange.model.notation.identifiers import is_lei
 from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
 from exchange.model.reject import RejectReason as R
-from exchange.model.versions.rules_version import RULES_9, RULES_10
+from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_11
 
 _REFERENCE_PRICE = mask_of(["reference_price"])
 _SYMBOL = mask_of(["symbol"])
@@ -100,6 +104,7 @@ def _create_instrument(state: State, out: Emitter, command: CreateInstrument) ->
     schedule_expiry(state, instrument)
     state.link_option(state.add_listing(instrument))
     out.emit(InstrumentChanged(1, instrument))
+    take_edition(state, out, state.listings[instrument.instrument_id])
 
 
 def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict:
@@ -122,7 +127,8 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
     fault = instrument.fault(state.rules_version) or terms_fault(state, instrument, former)
     if fault:
         return refuse(R.INVALID_FIELD, fault)
-    if instrument == former and not _names_closing_price(listing, command):
+    approves = listing.guard.valuation.withheld_price and _names_price(listing, command)
+    if instrument == former and not (approves or _names_closing_price(listing, command)):
         return refuse(R.NO_CHANGE)
     if listing.perpetual:
         verdict = judge_update(listing, instrument, _changes_units(instrument, former))
@@ -132,7 +138,20 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
             )
         if verdict.reason:
             return verdict
+    elif _ends_future(instrument) and not _named_price(command):
+        return _judge_final_price(state, listing, instrument)
     return _judge_holders(state, listing, instrument)
+
+
+def _judge_final_price(state: State, listing: Listing, instrument: Instrument) -> Verdict:
+    price, doubted_by = settlement_of(state, listing)
+    if not doubted_by:
+        return _judge_holders(state, listing, instrument)
+    why = "is stale" if price == doubted_by else f"is far from {price_text(listing, doubted_by)}"
+    return refuse(
+        R.STALE_PRICE,
+        f"the settlement price {price_text(listing, price)} {why}; state a reference price",
+    )
 
 
 def _named_price(command: UpdateInstrument) -> int:
@@ -175,16 +194,27 @@ def _ends_future(instrument: Instrument) -> bool:
 
 
 def _names_closing_price(listing: Listing, command: UpdateInstrument) -> bool:
-    """R6.6: a reference price that is set after the trading of the day is its closing price.
+    """R6.6: a reference price that is set after the trading of the day is its closing price."""
+    has_ended = listing.phase in _AFTER_TRADING and listing.session.has_traded
+    return has_ended and _names_price(listing, command)
 
-    One that stays as it is counts if nothing else is named: it may have come along.
-    """
+
+def _names_price(listing: Listing, command: UpdateInstrument) -> bool:
+    """A reference price that stays as it is counts only alone: it may have come along."""
     price, former = command.instrument.reference_price, listing.instrument.reference_price
     is_named = command.mask == _REFERENCE_PRICE or (
         command.mask & _REFERENCE_PRICE and price != former
     )
-    has_ended = listing.phase in _AFTER_TRADING and listing.session.has_traded
-    return bool(is_named and price and has_ended)
+    return bool(is_named and price)
+
+
+def _take_stated_price(state: State, out: Emitter, listing: Listing, withheld_price: int) -> None:
+    """R19.5: an operator's price needs no check, and releases a settlement that was withheld."""
+    if state.rules_version >= RULES_11 and listing.is_active and not listing.perpetual:
+        listing.guard.is_stated = int(listing.is_future and listing.phase in _AFTER_TRADING)
+        restart_guard(state, out, listing, listing.instrument.reference_price)
+        if withheld_price:
+            settle_variation(state, out, listing)
 
 
 def _ended_by_update(state: State, command: UpdateInstrument) -> list[Order]:
@@ -201,6 +231,9 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     listing = state.listings[command.instrument.instrument_id]
     former = listing.instrument
     is_closing_price = _names_closing_price(listing, command)
+    is_stated, withheld = _names_price(listing, command), listing.guard.valuation.withheld_price
+    is_checked = state.rules_version >= RULES_11 and listing.is_future
+    settlement = settlement_of(state, listing).price if is_checked else 0
     if is_closing_price:
         listing.session.has_traded = False
         listing.session.auction_close = 0
@@ -218,6 +251,8 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
         listing.session.dynamic_base = 0
     out.emit(InstrumentChanged(0, instrument))
     apply_terms(state, out, listing, former, command.operator)
+    if is_stated:
+        _take_stated_price(state, out, listing, withheld)
     if not converts:
         take_back(listing, aside)
     if is_closing_price:
@@ -235,7 +270,8 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     if _ends_future(instrument) and listing.perpetual:
         settle_perpetual(state, out, listing, _named_price(command) or listing.contract.mark, why)
     elif _ends_future(instrument):
-        settle_finally(state, out, listing, _named_price(command) or final_price(listing), why)
+        price = _named_price(command) or settlement or final_price(listing)
+        settle_finally(state, out, listing, price, why)
     schedule_sweep(state)
 
 

@@ -11,6 +11,7 @@ from exchange.engine.reference.control.bands import keep_reference
 from exchange.engine.reference.control.breaker import watch_decline
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.price_guard import follow_price
 from exchange.engine.reference.state import State
 from exchange.model.enums import BreakerScope
 from exchange.model.market.auction_command import SetIndex, SetTradingRules
@@ -61,6 +62,7 @@ def _set_index(state: State, out: Emitter, command: SetIndex) -> None:
     listing.session.has_traded = True
     listing.session.late.clear()
     out.emit(IndexChanged(command.instrument_id, command.price))
+    follow_price(state, out, listing, command.price)
     watch_decline(state, out, listing, command.price)
 
 

@@ -16,6 +16,7 @@ from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.perpetuals.backstop import await_members
 from exchange.engine.reference.risk.margin import postpone_liquidations
 from exchange.engine.reference.state import Session, State
 from exchange.model.command import (
@@ -80,6 +81,7 @@ def epoch_started(state: State, out: Emitter, command: EpochStarted, _origin: Or
     back_ns = later(state.now_ns, RETURN_NS)
     prolong_calls(state, out, back_ns)
     postpone_liquidations(state, back_ns)
+    await_members(state, back_ns)
 
 
 def membership_recorded(

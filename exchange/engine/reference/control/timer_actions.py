@@ -17,8 +17,10 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import expire
 from exchange.engine.reference.perpetuals.funding import fix_funding
 from exchange.engine.reference.perpetuals.liquidation import run_slice
+from exchange.engine.reference.perpetuals.margin_warnings import warning_is_due
+from exchange.engine.reference.perpetuals.review import backstop_is_due
 from exchange.engine.reference.risk.margin import liquidate, sweep
-from exchange.engine.reference.risk.sweep import expire_supplied
+from exchange.engine.reference.risk.price_guard import lapse_supplied, review_guard
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason
 
@@ -73,8 +75,11 @@ _WHEN_DUE: dict[int, Callable[[State, Emitter, int], None]] = {
     TimerKind.DARK_CROSS: _draw_session,
     TimerKind.DARK_HOLD: _cross,
     TimerKind.EXPIRY: expire_instrument,
-    TimerKind.MARK_EXPIRY: expire_supplied,
+    TimerKind.MARK_EXPIRY: lapse_supplied,
     TimerKind.PRICE_BAND: band_is_due,
     TimerKind.FUNDING: fix_funding,
     TimerKind.PERPETUAL_SLICE: run_slice,
+    TimerKind.BACKSTOP: backstop_is_due,
+    TimerKind.MARGIN_WARNING: warning_is_due,
+    TimerKind.GUARD_REVIEW: review_guard,
 }

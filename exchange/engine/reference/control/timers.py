@@ -31,6 +31,9 @@ class TimerKind(IntEnum):
     PRICE_BAND = 42
     FUNDING = 43
     PERPETUAL_SLICE = 44
+    BACKSTOP = 45
+    MARGIN_WARNING = 46
+    GUARD_REVIEW = 47
 
 
 TIMER_MAX_NS = (1 << 64) - 1

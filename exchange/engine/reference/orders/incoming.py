@@ -17,8 +17,9 @@ Before it trades, in this order:
   it has no limit yet, and waits for the price of the auction; but one that was restated on its way
   (R5) keeps the limit which that report told (R11.2).
 
-What is left rests, or is canceled, UNFILLED_REMAINDER: IOC, MARKET, a released STOP, and a
-MARKET_TO_LIMIT that executed nothing. In a call phase, also one that it interrupted trading with
+What is left rests, or is canceled, UNFILLED_REMAINDER: IOC, MARKET, a released STOP that has no
+protection price, and a MARKET_TO_LIMIT that executed nothing.
+In a call phase, also one that it interrupted trading with
 (R7.2), an order without a price rests and waits for the uncross (R3.1); in a halt that its trades
 set off (R7.3) it does not.
 """
@@ -26,10 +27,10 @@ set off (R7.3) it does not.
 from __future__ import annotations
 
 from exchange.engine.reference.book.availability import (
-    approach_of,
     bound_of,
     executable_qty,
     is_in_reach,
+    price_taken,
 )
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
@@ -37,13 +38,16 @@ from exchange.engine.reference.book.pro_rata import note_top_order
 from exchange.engine.reference.dark.dark_matching import enter_dark
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.pegs import enter_peg
+from exchange.engine.reference.orders.protection import protect_incoming
 from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.stale_orders import drop_opening_orders
 from exchange.engine.reference.perpetuals.order_checks import admit_incoming
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.event import Restated
 from exchange.model.market.dark import is_dark
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_11
 
 _BUY = Side.BUY.value
 _PEGGED = OrdType.PEGGED.value
@@ -62,6 +66,8 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
     """Let a live order that stands nowhere act as incoming order, and settle what is left."""
     if listing.perpetual and not admit_incoming(state, out, listing, order):
         return
+    if listing.is_guarded and not protect_incoming(state, out, listing, order):
+        return
     if is_dark(order.flags):
         enter_dark(state, out, listing, order)
         return
@@ -69,6 +75,8 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
         enter_peg(state, out, listing, order)
         return
     matches = listing.phase == _CONTINUOUS and order.time_in_force != _AT_THE_CLOSE
+    if matches:
+        drop_opening_orders(state, out, listing, order.side, bound_of(listing, order))
     if matches and order.price:
         _keep_within_limits(state, out, listing, order)
     if not _may_act(state, out, listing, order):
@@ -83,8 +91,8 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
     match(state, out, listing, order)
     if not order.leaves_qty:
         return
-    if listing.matching.band.high and listing.phase == _CONTINUOUS:
-        _hold_stop_at_band(state, out, listing, order)
+    if order.terms.stop_price and not order.price:
+        _hold_stop(state, out, listing, order)
     waits = not matches or listing.phase == _VOLATILITY_AUCTION
     if waits and converts and not order.cum_qty:
         if order.order_qty == entered_qty:
@@ -96,18 +104,6 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
     else:
         note_top_order(listing, order)
         state.rest(order)
-
-
-def price_taken(state: State, listing: Listing, side: int, price: int, qty: int) -> int:
-    """Price of the order that an incoming one of these terms would take first; 0 if none.
-
-    Whose orders stand there does not matter: STP acts only when orders meet.
-    """
-    approach = approach_of(state, listing, side, price)
-    resting = listing.book.opposite(side).next_resting(qty, approach.admits)
-    if resting is None or not is_in_reach(side, price, resting.price):
-        return 0
-    return approach.price_of(resting)
 
 
 def price_beside(listing: Listing, side: int, taken: int) -> int:
@@ -127,13 +123,15 @@ def _keep_within_limits(state: State, out: Emitter, listing: Listing, order: Ord
         out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))
 
 
-def _hold_stop_at_band(state: State, out: Emitter, listing: Listing, order: Order) -> None:
-    """R7.6: what a released stop cannot trade inside the band rests as far as it may go."""
-    if order.price or not order.terms.stop_price:
+def _hold_stop(state: State, out: Emitter, listing: Listing, order: Order) -> None:
+    """R4.7, R7.6: what a released stop cannot trade rests as far as it may go."""
+    is_limited = listing.matching.band.high and listing.phase == _CONTINUOUS
+    is_capped = order.cap_price and state.rules_version >= RULES_11 and order.time_in_force != _IOC
+    if not (is_limited or is_capped):
         return
     bound, tick = bound_of(listing, order), listing.instrument.tick_size
     if order.side == _BUY:
-        price = min(bound, order.worst_price or bound) // tick * tick
+        price = (bound if is_capped else min(bound, order.worst_price or bound)) // tick * tick
     else:
         price = -(-bound // tick) * tick
     price = listing.instrument.on_tick_table(price, order.side)

@@ -28,13 +28,15 @@ from typing import NamedTuple
 
 import msgspec
 
+from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_replace_in
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.cancel import find_order, refuse_target, reject_request
 from exchange.engine.reference.orders.entry_rules import refuse_reentry
 from exchange.engine.reference.orders.identity import key_of, scoped
-from exchange.engine.reference.orders.incoming import enter, price_beside, price_taken
+from exchange.engine.reference.orders.incoming import enter, price_beside
+from exchange.engine.reference.orders.protection import Offer, refuse_by_price
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.retries import answer_repeat, remember
@@ -235,7 +237,7 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
         or refuse_reentry(state, listing, order, order_qty, change.price)
         or _refuse_risk(state, listing, change)
         or refuse_replace(state, order, Asked(order_qty, change.price, change.terms), session_id)
-        or _refuse_in_perpetual(state, listing, change)
+        or _refuse_by_mark(state, listing, change)
     )
     if reason:
         return reason
@@ -248,10 +250,13 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
     return NOT_REFUSED
 
 
-def _refuse_in_perpetual(state: State, listing: Listing, change: Change) -> int:
+def _refuse_by_mark(state: State, listing: Listing, change: Change) -> int:
     order, qty = change.order, change.order_qty - change.order.cum_qty
-    if not listing.perpetual or order.is_suspended or qty <= 0 or change.is_reduction():
+    if order.is_suspended or qty <= 0 or change.is_reduction():
         return NOT_REFUSED
+    if not listing.perpetual:
+        offer = Offer(qty, change.price, order.leaves_qty)
+        return NOT_REFUSED if order.is_waiting else refuse_by_price(state, listing, order, offer)
     ticket = Ticket(qty, change.price, replaces=order.order_id)
     return refuse_ticket(state, order, ticket, change.terms.stop_price * order.is_waiting)
 

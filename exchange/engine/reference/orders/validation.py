@@ -14,10 +14,12 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.stop_index import IF_TOUCHED, TRIGGER_FLAGS
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_new_in
 from exchange.engine.reference.orders.entry_rules import refuse_entry
-from exchange.engine.reference.orders.incoming import POST_ONLY, price_beside, price_taken
+from exchange.engine.reference.orders.incoming import POST_ONLY, price_beside
+from exchange.engine.reference.orders.protection import Offer, refuse_by_price
 from exchange.engine.reference.orders.reduce_only import is_sized_at_release, reducible
 from exchange.engine.reference.orders.stops import first_terms
 from exchange.engine.reference.orders.terms_validation import (
@@ -137,7 +139,12 @@ def _refuse_risk(
     for is_refused, refusal in _RISK_LADDER:
         if is_refused(state, listing, order, terms):
             return refusal
-    reason = refuse_new(state, listing, order, terms)
+    waits = terms.stop_price or terms.parent_cl_ord_id
+    offer = Offer(order.order_qty, order.price)
+    reason = (
+        refuse_by_price(state, listing, order, offer) if listing.is_guarded and not waits else 0
+    )
+    reason = reason or refuse_new(state, listing, order, terms)
     return reason or (refuse_perpetual_order(state, order, terms) if listing.perpetual else 0)
 
 

@@ -85,6 +85,12 @@ def judge_revision(state: State, record: TradeRecord, now: TradeRecord) -> Verdi
         ("the seller's wallet", record.sell_account_id, now.sell_fee - record.sell_fee - moved),
     ):
         position = state.perpetuals.position(account_id, record.instrument_id)
+        if now.qty != record.qty and position.forced_trade_id > record.trade_id:
+            return refuse(
+                R.TRADE_FINAL,
+                f"{who} was liquidated or deleveraged since, in trade {position.forced_trade_id}; "
+                "correct the price instead, or settle in cash",
+            )
         means = worth_of(state, position.pool).equity
         if position.is_isolated:
             means += max(worth_of(state, position.wallet).surplus, 0)

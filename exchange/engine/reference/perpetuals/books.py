@@ -38,6 +38,24 @@ class Contract(msgspec.Struct, gc=False):
     overdraft: int = 0
 
 
+class Backstop(msgspec.Struct, gc=False):
+    """The insurance fund in one perpetual.
+
+    Attributes:
+        spent, spent_until_ns: what counts against the budget, and until when.
+        carried: the deficits that this round has left for the book to take.
+        until_ns: when deleveraging starts; 0 = nothing waits.
+        back_ns: when members are expected back from the last failover.
+    """
+
+    instrument_id: int
+    spent: int = 0
+    spent_until_ns: int = 0
+    carried: int = 0
+    until_ns: int = 0
+    back_ns: int = 0
+
+
 class PoolId(NamedTuple):
     """A margin pool: an isolated position, or with `instrument_id` 0 a wallet."""
 
@@ -47,7 +65,10 @@ class PoolId(NamedTuple):
 
 
 class PerpetualPosition(msgspec.Struct, gc=False):
-    """An account's settings in a perpetual, and the `funding_index` up to which it has paid."""
+    """An account's settings in a perpetual, and the `funding_index` up to which it has paid.
+
+    `forced_trade_id` is its last liquidation or deleveraging.
+    """
 
     account_id: int
     instrument_id: int
@@ -55,6 +76,7 @@ class PerpetualPosition(msgspec.Struct, gc=False):
     leverage: int
     mode: int = MarginMode.CROSS.value
     funding_index: int = 0
+    forced_trade_id: int = 0
 
     @property
     def is_isolated(self) -> bool:
@@ -88,6 +110,8 @@ class PerpetualBooks:
     Attributes:
         balances: the money of pools, by account. It is not in `RiskBooks.cash`; zero is not kept.
         endangered: the pools below maintenance margin; it follows from the rest.
+        warned: when each pool that was warned can be warned again.
+        unwarned: the pools that are due a warning; it follows from the rest.
         touched: pools that the running command has changed.
         forced: the accounts whose forced orders are trading, the liquidated one first.
         refusal: the detail of the rejection that is about to be reported.
@@ -99,6 +123,9 @@ class PerpetualBooks:
         self.balances: dict[int, dict[PoolId, int]] = {}
         self.round = LiquidationRound()
         self.endangered: SortedSet = SortedSet()
+        self.backstops: dict[int, Backstop] = {}
+        self.warned: dict[PoolId, int] = {}
+        self.unwarned: SortedSet = SortedSet()
         self.touched: set[PoolId] = set()
         self.forced: tuple[int, ...] = ()
         self.refusal = ""

@@ -15,6 +15,7 @@ from exchange.engine.reference.perpetuals.funding import book_funding, schedule_
 from exchange.engine.reference.perpetuals.insurance import fund_means
 from exchange.engine.reference.perpetuals.pools import holders, qty_of, worth_of
 from exchange.engine.reference.perpetuals.review import review_holders
+from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.risk.sweep import expire_supplied
 from exchange.engine.reference.state import Listing, State
@@ -72,6 +73,7 @@ def _set(state: State, out: Emitter, command: SetPerpetual) -> None:
         expire_supplied(state, out, number)
         state.risk.finish_trades(number)
         state.put_contract(Contract(terms, others[0].wallet_id if others else number))
+        restart_guard(state, out, listing, 0)
     listing.contract.terms = terms
     if not 0 < listing.contract.next_funding_ns <= state.now_ns:
         schedule_funding(state, listing.contract)

@@ -10,6 +10,7 @@ from exchange.engine.reference.perpetuals.pools import funding_due, holders
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import State
 from exchange.model.money.perpetual import RATE_SCALE, SLICE_PAYMENTS, FundingFixed, PaymentCause
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 
 
 def within(value: int, bound: int) -> int:
@@ -22,9 +23,11 @@ def towards_zero(value: int, divisor: int) -> int:
     return value // divisor if value >= 0 else -(-value // divisor)
 
 
-def funding_rate(contract: Contract) -> int:
+def funding_rate(contract: Contract, rules_version: int = RULES_10) -> int:
     """The rate that follows from the interval's premiums so far."""
     terms, premium = contract.terms, towards_zero(contract.premium_sum, contract.premium_ns or 1)
+    if rules_version >= RULES_11:
+        premium = towards_zero(premium * terms.funding_interval_ns, terms.premium_period_ns)
     pull = within(terms.interest_rate - premium, terms.interest_clamp)
     return within(premium + pull, terms.funding_cap)
 
@@ -43,7 +46,7 @@ def fix_funding(state: State, out: Emitter, instrument_id: int) -> None:
     c = listing.contract
     if c.next_funding_ns > state.now_ns or not listing.supplied.until_ts_ns:
         return
-    rate = c.last_funding_rate = funding_rate(c)
+    rate = c.last_funding_rate = funding_rate(c, state.rules_version)
     out.emit(FundingFixed(instrument_id, c.next_funding_ns, rate, c.mark, c.open_interest))
     c.funding_index += towards_zero(c.mark * listing.scale * rate, RATE_SCALE)
     c.premium_sum = c.premium_ns = 0

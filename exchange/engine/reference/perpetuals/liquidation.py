@@ -4,22 +4,31 @@ from __future__ import annotations
 
 from fractions import Fraction
 
+from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.orders.incoming import price_taken
+from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.validation import is_killed
+from exchange.engine.reference.perpetuals.backstop import (
+    backstop_of,
+    carries,
+    charge_budget,
+    end_waits,
+    fund_cover,
+    realised_deficit,
+)
 from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
 from exchange.engine.reference.perpetuals.funding import book_funding, book_some_funding
 from exchange.engine.reference.perpetuals.insurance import (
     close_pool,
-    fund_means,
     pay_fund,
     share_losses,
 )
+from exchange.engine.reference.perpetuals.margin_warnings import warn_some
 from exchange.engine.reference.perpetuals.order_checks import price_through
 from exchange.engine.reference.perpetuals.pools import (
     PoolWorth,
@@ -34,19 +43,22 @@ from exchange.engine.reference.perpetuals.review import review_pools
 from exchange.engine.reference.risk.forced_orders import Forced, accept_forced, forced_qty
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, Phase, Side
+from exchange.model.event import Restated
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.perpetual import RATE_SCALE, SLICE_GAP_NS, SLICE_STEPS, PaymentCause
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_11
 
 
 def run_slice(state: State, out: Emitter, _target_id: int) -> None:
     """Timer PERPETUAL_SLICE. The slice after the last one finds nothing to do and sets no timer."""
     books = state.perpetuals
-    has_worked = book_some_funding(state, out)
+    has_worked = warn_some(state, out) | book_some_funding(state, out)
     for _ in range(SLICE_STEPS):
         review_pools(state, out)
         if not (books.endangered and books.round.visits):
             books.round.visits = 0
+            end_waits(state)
             break
         has_worked = True
         _visit_next(state, out)
@@ -81,6 +93,8 @@ def _visit_next(state: State, out: Emitter) -> None:
     if not _step(state, out, pool):
         turn.instrument_id += 1
         turn.visits -= 1
+    elif state.rules_version >= RULES_11 and worth_of(state, pool).surplus >= 0:
+        turn.visits -= 1  # or a round would count a carried deficit twice
 
 
 def _step(state: State, out: Emitter, pool: PoolId) -> bool:
@@ -90,7 +104,8 @@ def _step(state: State, out: Emitter, pool: PoolId) -> bool:
     if not positions:
         close_pool(state, out, state.listings[pool.instrument_id or pool.wallet_id], pool)
     worth, live = worth_of(state, pool), [x for x in positions if _is_live(state, x)]
-    if worth.surplus >= 0 or not live:
+    doubt = worth.doubt if state.rules_version >= RULES_11 else 0
+    if worth.surplus + doubt >= 0 or not live:
         return False
     for position in state.perpetuals.of_account(pool.account_id):
         if position.pool == pool:
@@ -103,11 +118,24 @@ def _step(state: State, out: Emitter, pool: PoolId) -> bool:
         return -terms.maintenance(abs(value_of(state, position)))
 
     for position in sorted(live, key=priority):
-        if _close_in_book(state, out, position, worth) or _deleverage(state, out, position, worth):
+        listing = state.listings[position.instrument_id]
+        has_traded = _close_in_book(state, out, position, worth)
+        if not has_traded and carries(state, listing, worth):
+            return False
+        if has_traded or _deleverage(state, out, position, worth):
+            _note_forced(state, out, position, worth)
             if not open_positions(state, pool):
-                close_pool(state, out, state.listings[position.instrument_id], pool)
+                close_pool(state, out, listing, pool)
             return True
     return False
+
+
+def _note_forced(state: State, out: Emitter, position: PerpetualPosition, was: PoolWorth) -> None:
+    if state.rules_version >= RULES_11:
+        position.forced_trade_id = state.last_trade_id
+        loss = realised_deficit(worth_of(state, position.pool)) - realised_deficit(was)
+        charge_budget(state, state.listings[position.instrument_id], loss)
+        _cancel_orders(state, out, position)
 
 
 def _is_live(state: State, position: PerpetualPosition) -> bool:
@@ -118,11 +146,19 @@ def _is_live(state: State, position: PerpetualPosition) -> bool:
 
 
 def _cancel_orders(state: State, out: Emitter, position: PerpetualPosition) -> None:
+    """Reduce-only orders stay, and so do stops, as far as they close the position."""
     for order in state.open_orders.select(
         account_id=position.account_id, instrument_id=position.instrument_id
     ):
-        if not order.flags & OrderFlag.REDUCE_ONLY:
+        if order.flags & OrderFlag.REDUCE_ONLY:
+            continue
+        room = reducible(state, order.account_id, order.instrument_id, order.side)
+        is_stop = order.terms.stop_price and not order.is_suspended
+        if not (is_stop and room and state.rules_version >= RULES_11):
             cancel(state, out, order, CancelReason.FORCED_LIQUIDATION)
+        elif order.leaves_qty > room:
+            state.lower(order, order.leaves_qty - room)
+            out.emit(Restated(CancelReason.FORCED_LIQUIDATION.value, order.state()))
 
 
 def _reach(state: State, position: PerpetualPosition, worth: PoolWorth) -> int:
@@ -131,7 +167,9 @@ def _reach(state: State, position: PerpetualPosition, worth: PoolWorth) -> int:
     What the fund lacks falls on the position that lost it, so those who gained it bear it.
     """
     listing = state.listings[position.instrument_id]
-    means = worth.equity + (fund_means(state, listing) if worth.equity < 0 else 0)
+    means = worth.equity
+    if means < 0:
+        means += fund_cover(state, listing, realised_deficit(worth))
     size = abs(qty_of(state, position)) * listing.scale
     lost = max(means, unrealised_of(state, position)) // size
     return min(worth.distance(means, listing.contract.mark), lost)
@@ -155,7 +193,9 @@ def _close_in_book(
     sign, side = (1, Side.BUY.value) if held < 0 else (-1, Side.SELL.value)
     rate, kept = terms.price_band, 0
     if worth.equity < 0:
-        rate = min(rate, terms.tiers[0].maintenance_rate)
+        # Right after a failover, only far orders may be left in the book.
+        if state.rules_version < RULES_11 or state.now_ns < backstop_of(state, listing).back_ns:
+            rate = min(rate, terms.tiers[0].maintenance_rate)
     else:
         value = abs(value_of(state, position))
         cap = max((x.notional_cap for x in terms.tiers if x.notional_cap < value), default=0)
@@ -191,7 +231,8 @@ def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: 
     _cancel_orders(state, out, other)
     qty = forced_qty(listing, min(abs(held), abs(qty_of(state, other))))
     wanted = -(_reach(state, position, worth) // tick)
-    most = worth_of(state, other.pool).equity // (qty * listing.scale) // tick
+    others = worth_of(state, other.pool)
+    most = others.equity // (qty * listing.scale) // tick
     price = price_through(listing, -sign, max(min(wanted, most), 0) * tick)
     dark = OrderFlag.DARK_BOOK.value
     own = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation", dark))
@@ -202,4 +243,5 @@ def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: 
     state.perpetuals.forced = (position.account_id, other.account_id)
     execute(state, out, Print(buy, sell, price, qty, NO_AGGRESSOR))
     state.perpetuals.forced = ()
+    _note_forced(state, out, other, others)
     return True

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.reduce_only import trim
@@ -20,7 +21,7 @@ from exchange.engine.reference.perpetuals.pools import (
     worst_of,
     worth_of,
 )
-from exchange.engine.reference.risk.shortfall import cash_text, needs_text
+from exchange.engine.reference.risk.shortfall import cash_text, needs_text, price_text
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce
@@ -31,6 +32,7 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import PRICE_MAX
+from exchange.model.versions.rules_version import RULES_11
 
 STALE_DETAIL = "positions can only be reduced until the index price is current"
 
@@ -88,7 +90,10 @@ def refuse_ticket(state: State, order: NewOrder | Order, ticket: Ticket, stop_pr
     elif ticket.price or listing.phase == Phase.CONTINUOUS:
         tried = ticket.price or listing.book.opposite(order.side).best_price()
         ticket = ticket._replace(tried=tried)
-    reason, state.perpetuals.refusal, _ = _allowance(state, order, ticket)
+    reason, detail, _ = _allowance(state, order, ticket)
+    if not (reason or stop_price) and (detail := _above_cap(state, order, ticket)):
+        reason = R.POSITION_LIMIT_EXCEEDED
+    state.perpetuals.refusal = detail
     return reason
 
 
@@ -99,7 +104,14 @@ def admit_incoming(state: State, out: Emitter, listing: Listing, order: Order) -
     trim(state, out, order.account_id, order.instrument_id)
     if not order.leaves_qty:
         return False
-    reason, _, reach = _allowance(state, order, Ticket(order.leaves_qty, order.price))
+    # A stop does not need margin for the take-profit that its execution cancels.
+    twin = (
+        state.twin_of(order) if order.terms.stop_price and state.rules_version >= RULES_11 else None
+    )
+    ticket = Ticket(order.leaves_qty, order.price, replaces=twin.order_id if twin else 0)
+    reason, _, reach = _allowance(state, order, ticket)
+    if not reason and _above_cap(state, order, ticket):
+        reason = R.POSITION_LIMIT_EXCEEDED
     bound = price_through(listing, sign, reach)
     if not reason and not order.price:
         order.cap_price = sign * min(sign * (order.cap_price or bound), sign * bound)
@@ -133,6 +145,32 @@ def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
     )
 
 
+def _above_cap(state: State, order: NewOrder | Order, ticket: Ticket) -> str:
+    """Why an order could take the open interest beyond its cap, or "".
+
+    A trade raises it only if both sides open, so makers can go on quoting to those who close.
+    """
+    listing = state.listings[order.instrument_id]
+    contract, cap = listing.contract, listing.contract.terms.open_interest_cap
+    if not cap or order.flags & OrderFlag.REDUCE_ONLY:
+        return ""
+    held = state.position(order.account_id, order.instrument_id)
+    opened = ticket.qty - max(-sign_of(order.side) * held, 0)
+    if listing.phase != Phase.CONTINUOUS:  # the whole side may execute at once
+        side = listing.book.side(order.side)
+        opened += sum(x.leaves_qty for x in side.market.values())
+        opened += sum(level.auction_qty for level in side.best_first())
+    elif not price_taken(state, listing, order.side, ticket.price, ticket.qty):
+        return ""
+    value = (contract.open_interest + opened) * contract.mark * listing.scale
+    if opened <= 0 or value <= cap:
+        return ""
+    return (
+        f"open interest is capped at {cash_text(cap)} {listing.instrument.currency}, "
+        f"and could reach {cash_text(value)} with this order"
+    )
+
+
 def _allowance(state: State, order: NewOrder | Order, ticket: Ticket) -> Allowance:
     listing, sign = state.listings[order.instrument_id], sign_of(order.side)
     position = state.perpetuals.position(order.account_id, order.instrument_id)
@@ -151,12 +189,12 @@ def _allowance(state: State, order: NewOrder | Order, ticket: Ticket) -> Allowan
     reach = mark * listing.contract.terms.price_band // RATE_SCALE
     if through > reach:
         return Allowance(
-            R.PRICE_OUT_OF_BAND, _ends_at("the band around the mark", listing, sign, reach)
+            R.PRICE_OUT_OF_BAND, _ends_at(_band_text(state, listing), listing, sign, reach)
         )
     if closable > 0 and (reduces or position.is_isolated):
         closing = ticket._replace(qty=min(ticket.qty, closable), price=price)
         reach = min(reach, _closing_reach(state, position, closing))
-        if through > reach:
+        if ticket.tried and sign * (ticket.tried - mark) > reach:
             return Allowance(
                 R.INSUFFICIENT_MARGIN, _ends_at("the position's margin", listing, sign, reach)
             )
@@ -179,10 +217,22 @@ def _allowance(state: State, order: NewOrder | Order, ticket: Ticket) -> Allowan
 
 def _closing_reach(state: State, position: PerpetualPosition, ticket: Ticket) -> int:
     listing, worth = state.listings[position.instrument_id], worth_of(state, position.pool)
+    if worth.equity + worth.doubt < 0 and state.rules_version >= RULES_11:
+        return worth.distance(
+            worth.equity, listing.contract.mark
+        )  # only a liquidation uses the fund
     free = worth.equity - commitments_of(state, position.pool, worth, ticket.replaces).cost
     size, fee = ticket.qty * listing.scale, fee_for(state, position, ticket.price, ticket.qty)
     reach = max(worth.distance(free, listing.contract.mark), (free - worth.maintenance) // size)
     return max(reach + -fee // size, 0)
+
+
+def _band_text(state: State, listing: Listing) -> str:
+    if state.rules_version < RULES_11:
+        return "the band around the mark"
+    source = "index" if listing.supplied.until_ts_ns else "stale index"
+    mark = price_text(listing, listing.contract.mark)
+    return f"the band around the mark ({mark}, from the {source})"
 
 
 def _ends_at(what: str, listing: Listing, sign: int, reach: int) -> str:

@@ -15,7 +15,10 @@ _AMOUNT_MAX = 1 << 190
 
 
 class PoolWorth(msgspec.Struct, gc=False):
-    """A pool at the marks. `funding_owed` is fixed but not booked, and not in `equity`."""
+    """A pool at the marks. `funding_owed` is fixed but not booked, and not in `equity`.
+
+    `doubt` is the value and the maintenance margin of the positions whose index is stale.
+    """
 
     balance: int
     equity: int
@@ -24,6 +27,12 @@ class PoolWorth(msgspec.Struct, gc=False):
     maintenance: int = 0
     funding_owed: int = 0
     is_stale: bool = False
+    doubt: int = 0
+
+    @property
+    def cushion(self) -> int:
+        """With less surplus than this, the owner is warned."""
+        return max(self.initial - self.maintenance, 0) // 4
 
     @property
     def surplus(self) -> int:
@@ -117,7 +126,9 @@ def worth_of(state: State, pool: PoolId) -> PoolWorth:
         worth.initial += initial_of(position, value)
         worth.maintenance += listing.contract.terms.maintenance(value)
         worth.funding_owed += max(-funding_due(state, position), 0)
-        worth.is_stale |= not listing.supplied.until_ts_ns
+        if not listing.supplied.until_ts_ns:
+            worth.is_stale = True
+            worth.doubt += value + listing.contract.terms.maintenance(value)
     return worth
 
 

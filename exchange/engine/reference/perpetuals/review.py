@@ -16,6 +16,7 @@ from exchange.engine.reference.perpetuals.pools import (
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.perpetual import RATE_SCALE
+from exchange.model.versions.rules_version import RULES_11
 
 
 def request_slice(state: State) -> None:
@@ -27,12 +28,15 @@ def request_slice(state: State) -> None:
 
 def classify(state: State, pool: PoolId) -> bool:
     """Note and return whether a pool is below its maintenance margin."""
-    is_endangered = worth_of(state, pool).surplus < 0
-    if is_endangered:
-        state.perpetuals.endangered.add(pool)
-    else:
-        state.perpetuals.endangered.discard(pool)
-    return is_endangered
+    books, worth = state.perpetuals, worth_of(state, pool)
+    books.endangered.discard(pool)
+    books.unwarned.discard(pool)
+    is_near = worth.surplus < worth.cushion and state.rules_version >= RULES_11
+    if worth.surplus < 0:
+        books.endangered.add(pool)
+    elif is_near and pool not in books.warned:
+        books.unwarned.add(pool)
+    return worth.surplus < 0
 
 
 def review_holders(state: State, instrument_ids: list[int]) -> None:
@@ -58,16 +62,29 @@ def note_outdated_orders(state: State, listing: Listing) -> None:
 def review_pools(state: State, out: Emitter) -> None:
     """Look at the pools that the running command has changed."""
     touched, state.perpetuals.touched = sorted(state.perpetuals.touched), set()
+    for pool in filter(state.perpetuals.warned.__contains__, touched):
+        if (worth := worth_of(state, pool)).surplus >= 2 * worth.cushion:
+            del state.perpetuals.warned[pool]
     if sum(classify(state, pool) for pool in touched):
         _start_round(state)
+    elif state.perpetuals.unwarned:
+        request_slice(state)
     for pool in touched:
         if not pool.instrument_id:
             _cancel_uncovered(state, out, pool)
 
 
+def backstop_is_due(state: State, _out: Emitter, _instrument_id: int) -> None:
+    """Timer BACKSTOP: visit the pools that the fund has carried."""
+    _start_round(state)
+
+
 def _start_round(state: State) -> None:
-    state.perpetuals.round.visits = len(state.perpetuals.endangered)
-    if state.perpetuals.endangered:
+    books = state.perpetuals
+    books.round.visits = len(books.endangered)
+    for backstop in books.backstops.values():
+        backstop.carried = 0
+    if books.endangered or books.unwarned or any(x.until_ns for x in books.backstops.values()):
         request_slice(state)
 
 

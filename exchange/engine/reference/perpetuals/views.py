@@ -26,7 +26,7 @@ def perpetual(state: State, instrument_id: int) -> PerpetualView | None:
         contract.mark,
         contract.index_price,
         listing.supplied.until_ts_ns,
-        funding_rate(contract),
+        funding_rate(contract, state.rules_version),
         contract.last_funding_rate,
         contract.next_funding_ns,
         contract.open_interest,

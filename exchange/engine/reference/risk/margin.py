@@ -23,10 +23,10 @@ currency.
 
 from __future__ import annotations
 
+from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.orders.incoming import price_taken
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.risk.asset_rates import asset_links, root_of
@@ -37,9 +37,10 @@ from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.price_protection import reach_of_forced
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.risk.runaway import review_losses
+from exchange.engine.reference.risk.stale_positions import stale_value
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import held_qty, position_value
-from exchange.engine.reference.state import State
+from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, InstrumentStatus, Phase, Side
 from exchange.model.money.risk import AccountType, MarginCallStatus
 from exchange.model.money.risk_event import MarginCall, VariationSettled
@@ -80,6 +81,10 @@ def liquidate(state: State, out: Emitter, account_id: int) -> None:
         if not _is_deficient(state, account_id, call.currency):
             _end_call(state, out, call, MarginCallStatus.MET)
             continue
+        doubt = stale_value(state, account_id, call.currency)
+        if doubt and not _is_deficient(state, account_id, call.currency, doubt):
+            _set_deadline(state, call, state.now_ns + RETRY_NS)
+            continue
         if state.rules_version >= RULES_10:
             restore_margin(state, out, call)
         else:
@@ -100,14 +105,16 @@ def postpone_liquidations(state: State, until_ns: int) -> None:
             _set_deadline(state, call, until_ns)
 
 
-def settle_variation(state: State, out: Emitter) -> None:
-    """End of the trading day, closing prices are known: mark every future, pay the difference."""
+def settle_variation(state: State, out: Emitter, only: Listing | None = None) -> None:
+    """Mark every future, or one, to its reference price, and pay the difference."""
     for account_id in sorted(state.positions):
         for instrument_id, qty in sorted(state.positions[account_id].items()):
             listing = state.listings[instrument_id]
             instrument = listing.instrument
             mark = instrument.reference_price or mark_of(listing)
             if instrument.asset_class != AssetClass.FUTURE or not mark or listing.perpetual:
+                continue
+            if listing.guard.valuation.withheld_price or only not in {None, listing}:
                 continue
             held = state.risk.holding(account_id, instrument_id)
             amount = qty * mark * listing.scale - held.cost
@@ -138,10 +145,10 @@ def _currencies(state: State, account_id: int) -> list[str]:
     return sorted(found)
 
 
-def _is_deficient(state: State, account_id: int, currency: str) -> bool:
+def _is_deficient(state: State, account_id: int, currency: str, doubt: int = 0) -> bool:
     worth = collateral(state, account_id, currency)
     required = maintenance(state, account_id, worth)
-    return required > 0 and worth.equity < required
+    return required > 0 and worth.equity + doubt < required
 
 
 def _call(

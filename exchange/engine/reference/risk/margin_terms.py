@@ -11,6 +11,7 @@ from exchange.engine.reference.orders.stops import show_supplied
 from exchange.engine.reference.perpetuals.funding import fix_funding
 from exchange.engine.reference.perpetuals.mark_price import take_index
 from exchange.engine.reference.perpetuals.review import note_outdated_orders, review_holders
+from exchange.engine.reference.risk.price_guard import take_supplied
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.margin import (
@@ -125,6 +126,7 @@ def _set_marks(state: State, out: Emitter, command: SetMarks) -> None:
             listing.supplied = MarkChanged(until_ns, row)
             state.timers.add(until_ns, TimerKind.MARK_EXPIRY, row.instrument_id)
         out.emit(listing.supplied)
+        take_supplied(state, out, listing)
         show_supplied(listing)
         if state.risk.guards or not listing.perpetual:
             schedule_sweep(state)

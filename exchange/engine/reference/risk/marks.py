@@ -3,7 +3,8 @@
 The mark starts from today's last price, else the reference price. In CONTINUOUS, with a bid and an
 ask displayed, it is held between them, so one lot in a gap of the book causes no margin call.
 Quotes move it no further than the reference price or the average of the late trades: two lots far
-from the market must neither create credit nor call others. A supplied mark replaces all that.
+from the market must neither create credit nor call others. The result is held near the guard price
+(`price_guard.py`). A supplied mark replaces all that.
 
 An option is no collateral, so it follows its quotes further, and it is never worth less than its
 intrinsic value.
@@ -11,9 +12,11 @@ intrinsic value.
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.late_trades import average_price
+from exchange.engine.reference.book.late_trades import MINUTE_NS, average_price
 from exchange.engine.reference.state import Listing
-from exchange.model.enums import Phase
+from exchange.model.enums import Phase, Side
+from exchange.model.money.risk import BASIS_POINTS
+from exchange.model.money.valuation import PROTECTION_BP, PriceSource
 from exchange.model.units import PRICE_MAX
 
 _CONTINUOUS = Phase.CONTINUOUS.value
@@ -26,8 +29,11 @@ def mark_of(listing: Listing) -> int:
 
 
 def anchor_of(listing: Listing) -> int:
-    """Where collars start. A perpetual's mark can move far without a trade, so it counts there."""
-    return (listing.contract.mark if listing.perpetual else 0) or mark_of(listing)
+    """Where collars start: the valuation price, if that is more than the market's own."""
+    guard = listing.guard
+    is_supplied = guard.supplied_ns and listing.supplied.mark.mark_price
+    is_valued = listing.perpetual or guard.valuation.price or is_supplied
+    return (quoted_mark(listing) if is_valued and not listing.underlying else 0) or mark_of(listing)
 
 
 def quoted_mark(listing: Listing) -> int:
@@ -36,10 +42,50 @@ def quoted_mark(listing: Listing) -> int:
         return listing.contract.mark
     supplied = listing.supplied.mark.mark_price
     if listing.underlying is None:
-        return supplied or _within_quotes(listing)
+        return supplied or listing.guard.valuation.held(_within_quotes(listing))
     spot = spot_of(listing)
-    price = supplied or _option_quote(listing, spot)
+    price = supplied or listing.guard.valuation.held(_option_quote(listing, spot))
     return price if spot is None else max(price, intrinsic(listing, spot))
+
+
+def source_of(listing: Listing) -> tuple[int, int]:
+    """The `PriceSource` of the valuation price, and when it last gave a price; 0 = unknown."""
+    guard, supplied, price = listing.guard, listing.supplied.mark, quoted_mark(listing)
+    if not price:
+        return 0, 0
+    if listing.perpetual:
+        source = PriceSource.INDEX if supplied.index_price else PriceSource.LAPSED
+        return source.value, listing.contract.sampled_ns
+    if supplied.mark_price:
+        return PriceSource.SUPPLIED.value, guard.supplied_ns
+    if guard.supplied_ns and 0 < guard.valuation.low == guard.valuation.high:
+        return PriceSource.LAPSED.value, guard.supplied_ns
+    traded_ns = listing.session.late[-1].minute * MINUTE_NS if listing.session.late else 0
+    if price != mark_of(listing) and price in {guard.valuation.low, guard.valuation.high}:
+        if supplied.index_price:
+            return PriceSource.INDEX.value, guard.supplied_ns
+        return PriceSource.GUARD.value, traded_ns
+    is_reference = not listing.session.has_traded and price == listing.instrument.reference_price
+    return (PriceSource.REFERENCE if is_reference else PriceSource.MARKET).value, traded_ns
+
+
+def width_at(listing: Listing, price: int) -> int:
+    """R19.1: the protection width around a price. Options move further, and cheap ones most."""
+    bp, instrument = listing.guard.valuation.protection_bp or PROTECTION_BP, listing.instrument
+    base = 5 * price + instrument.option.strike_price // 10 if listing.underlying else price
+    return min(max(base * bp // BASIS_POINTS, 2 * instrument.tick_at(price)), PRICE_MAX)
+
+
+def protection_price(listing: Listing, side: int) -> int:
+    """R19.3: the worst price, on a tick, at which an incoming order trades; 0 = any."""
+    if not listing.guard.valuation.protection_bp or not (price := quoted_mark(listing)):
+        return 0
+    width, tick = width_at(listing, price), listing.instrument.tick_size
+    if side == Side.BUY:
+        end = min(price + width, PRICE_MAX) // tick * tick
+    else:
+        end = -(-max(price - width, 1) // tick) * tick
+    return listing.instrument.on_tick_table(end, side)
 
 
 def _within_quotes(listing: Listing) -> int:

@@ -10,7 +10,7 @@ from exchange.engine.reference.risk.requirements import (
     sell_slippage,
     share,
 )
-from exchange.model.money.margin import SCENARIO_FIFTHS
+from exchange.model.money.margin import SCENARIO_FIFTHS, ScenarioPrice
 from exchange.model.money.risk import BASIS_POINTS
 
 INITIAL_BP = 11_000
@@ -22,7 +22,7 @@ CONTRACT_MINIMUM = (3, 8)
 def portfolio_margin(legs: list[Leg], scan_bp: int, level: Level) -> int | None:
     """The requirement; None unless the group has a grid and every leg its prices."""
     legs = [leg for leg in legs if leg.range_at(level) != (0, 0)]
-    if not scan_bp or not all(map(_is_priced, legs)):
+    if not scan_bp or not all(_is_priced(leg, level) for leg in legs):
         return None
     losses, minimum = [0] * len(SCENARIO_FIFTHS), 0
     for leg in legs:
@@ -40,11 +40,17 @@ def portfolio_margin(legs: list[Leg], scan_bp: int, level: Level) -> int | None:
     return share(margin, INITIAL_BP) + sum(map(_slippage, legs))
 
 
-def _is_priced(leg: Leg) -> bool:
+def _scenarios(leg: Leg, level: Level = Level.MAINTENANCE) -> tuple[ScenarioPrice, ...]:
+    """Lapsed prices admit no new risk, but their lapse must not cause a margin call."""
+    lapsed = leg.listing.guard.scenarios if level == Level.MAINTENANCE else ()
+    return leg.listing.supplied.mark.scenarios or lapsed
+
+
+def _is_priced(leg: Leg, level: Level) -> bool:
     listing = leg.listing
     if not leg.mark or not listing.is_active:
         return False
-    return not listing.underlying or bool(listing.supplied.mark.scenarios and spot_of(listing))
+    return not listing.underlying or bool(_scenarios(leg, level) and spot_of(listing))
 
 
 def _gain(leg: Leg, at: int, fifths_bp: int) -> int:
@@ -53,7 +59,7 @@ def _gain(leg: Leg, at: int, fifths_bp: int) -> int:
         return abs(leg.mark - listing.instrument.price_offset) * fifths_bp // (5 * BASIS_POINTS)
     spot = spot_of(listing) or 0
     floor = intrinsic(listing, spot + spot * fifths_bp // (5 * BASIS_POINTS))
-    return max(listing.supplied.mark.scenarios[at].price, floor) - leg.mark
+    return max(_scenarios(leg)[at].price, floor) - leg.mark
 
 
 def _slippage(leg: Leg) -> int:

@@ -28,7 +28,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.risk.marks import anchor_of, closing_range, quoted_mark
+from exchange.engine.reference.risk.marks import (
+    anchor_of,
+    closing_range,
+    protection_price,
+    quoted_mark,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrdType, Phase, Side
@@ -114,13 +119,20 @@ def reach_of_forced(listing: Listing, side: int) -> int:
     """
     band = listing.instrument.band()
     if band is not NO_BAND:
-        return band.high if side == _BUY else band.low
+        return tighter(
+            side, band.high if side == _BUY else band.low, protection_price(listing, side)
+        )
     is_modelled = listing.underlying or listing.supplied.mark.mark_price
     mark = quoted_mark(listing) if is_modelled else anchor_of(listing)
     if listing.underlying:
         reach = closing_range(listing, mark)
         return max(min(mark + (reach if side == _BUY else -reach), PRICE_MAX), 1)
     return _beyond(side, mark, MARKET_COLLAR_BP) if mark else 0
+
+
+def tighter(side: int, one: int, other: int) -> int:
+    """The less aggressive of two limits; 0 = none."""
+    return min(one or other, other or one) if side == _BUY else max(one, other)
 
 
 def _beyond(side: int, price: int, bp: int) -> int:

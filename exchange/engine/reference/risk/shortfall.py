@@ -40,6 +40,12 @@ def cash_text(amount: int) -> str:
     return decimal_text(amount // 10 ** (CASH_DECIMALS - _CASH_DIGITS), _CASH_DIGITS, 2)
 
 
+def price_text(listing: Listing, price: int) -> str:
+    """A price as it is displayed."""
+    instrument = listing.instrument
+    return decimal_text(price - instrument.price_offset, instrument.price_decimals)
+
+
 def needs_text(what: str, needed: int, available: int, currency: str) -> str:
     """As in "the order needs 1200.00 USD, 1190.00 available"."""
     return f"{what} needs {cash_text(needed)} {currency}, {cash_text(available)} available"[

@@ -19,7 +19,7 @@ def schedule_sweep(state: State) -> None:
 
 
 def expire_supplied(state: State, out: Emitter, instrument_id: int) -> None:
-    """Supplied prices are stale, or in units that have changed: the engine's own mark returns."""
+    """Drop supplied prices that have lapsed, or whose units have changed."""
     listing = state.listings[instrument_id]
     if listing.supplied.until_ts_ns:
         state.drop_supplied(listing)

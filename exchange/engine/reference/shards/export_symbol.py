@@ -26,6 +26,7 @@ from exchange.engine.reference.risk.asset_rates import asset_links
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.order_holds import has_holds_in
+from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.risk.requirements import share
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import set_aside
@@ -48,6 +49,7 @@ from exchange.model.money.risk_event import (
     RestrictionChanged,
     RiskReferenceChanged,
 )
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.orders.identity import id_key
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import PARCELS
@@ -244,6 +246,7 @@ def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
         matching=[listing.matching.rules] * (listing.matching.rules != MatchingRules(number)),
         position_limits=[x for x in position_limits(state) if x.instrument_id == number],
         earlier_ids=_earlier_ids(state, orders) if state.rules_version >= RULES_10 else [],
+        valuations=[x for x in [listing.guard.valuation] if x != ValuationChanged(number)],
     )
 
 
@@ -366,6 +369,7 @@ def _close(state: State, out: Emitter, listing: Listing, command: ExportSymbol) 
     state.asset_links = None
     state.risk.finish_trades(number)
     out.emit(InstrumentChanged(0, listing.instrument))
+    restart_guard(state, out, listing, 0)
     schedule_sweep(state)
 
 

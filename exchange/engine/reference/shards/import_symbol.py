@@ -27,6 +27,7 @@ from exchange.engine.reference.orders.stops import STOPS
 from exchange.engine.reference.orders.validation import PRICED, is_killed
 from exchange.engine.reference.retirement.retire import retire_recent
 from exchange.engine.reference.risk.marks import mark_of
+from exchange.engine.reference.risk.price_guard import publish, take_edition
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.shards.export_symbol import active_listings
 from exchange.engine.reference.shards.parcel import MovedSymbol, Parcel, unpack
@@ -106,6 +107,10 @@ def _import(state: State, out: Emitter, command: ImportSymbol) -> None:
     _take_settings(state, out, listing, parcel, command)
     _take_terms(state, out, listing, parcel)
     _take_session(state, out, listing, parcel, command)
+    for valuation in parcel.valuations:
+        number = listing.instrument.instrument_id
+        publish(state, out, listing, replace(valuation, instrument_id=number))
+    take_edition(state, out, listing)
     _take_accounts(state, out, listing, parcel, command)
     retire_recent(state, len(state.recent))
     orders = _take_orders(state, out, listing, parcel)

@@ -2,12 +2,14 @@
 
 The bytes are the lists of `Parcel` in order, each as a u64 count and then rows of u16 length and
 content, followed by the 16-byte xxh3_128 of all that. Ids are those of the shard that it left.
-The last four lists exist from rules version 10 on.
+The lists from `margins` on need rules version 10. `valuations` needs version 11, and is left out
+while it is empty.
 """
 
 from __future__ import annotations
 
 import struct
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -25,10 +27,11 @@ from exchange.model.market.matching_rules import MatchingRules
 from exchange.model.market.trading_rules import ScheduleStep, TradingRules
 from exchange.model.money.margin import MarginTerms
 from exchange.model.money.risk import FeeSchedule, Restriction
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.orders.order_state import OrderState
 from exchange.model.orders.quote_protection import QuoteProtection
 from exchange.model.orders.terms import NO_TERMS, ORDER_TERMS, OrderTerms
-from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10, RULES_11
 from exchange.model.wire import margin_records, records, risk_records
 
 _COUNT, _LENGTH = struct.Struct("<Q"), struct.Struct("<H")
@@ -110,6 +113,7 @@ class Parcel(NamedTuple):
     matching: list[MatchingRules]
     position_limits: list[PositionLimitAdjusted]
     earlier_ids: list[PairRow]
+    valuations: Sequence[ValuationChanged] = ()
 
 
 PARCEL_LAYOUTS: tuple[Layout[Any], ...] = (
@@ -148,14 +152,17 @@ PARCEL_LAYOUTS: tuple[Layout[Any], ...] = (
     margin_records.MATCHING_RULES,
     margin_records.POSITION_LIMIT,
     PAIR,
+    margin_records.VALUATION,
 )
 _LISTS_OF_RULES_9 = Parcel._fields.index("margins")
+_LISTS_OF_RULES_10 = Parcel._fields.index("valuations")
 
 
 def pack(parcel: Parcel, rules_version: int) -> bytes:
     """The bytes of a parcel."""
     parts = []
-    count = len(parcel) if rules_version >= RULES_10 else _LISTS_OF_RULES_9
+    count = _LISTS_OF_RULES_10 if rules_version >= RULES_10 else _LISTS_OF_RULES_9
+    count += bool(parcel.valuations)
     for number, layout in enumerate(PARCEL_LAYOUTS[:count]):
         encoded = [layout.encode(row) for row in parcel[number]]
         parts += [_COUNT.pack(len(encoded)), *(_LENGTH.pack(len(row)) + row for row in encoded)]
@@ -176,6 +183,8 @@ def unpack(data: bytes, rules_version: int = NEWEST_RULES) -> Parcel | None:
                 lists.append([])
                 continue
             if len(lists) >= _LISTS_OF_RULES_9 and rules_version < RULES_10:
+                return None
+            if len(lists) >= _LISTS_OF_RULES_10 and rules_version < RULES_11:
                 return None
             (count,) = _COUNT.unpack_from(data, at)
             at += _COUNT.size

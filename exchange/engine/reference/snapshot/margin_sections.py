@@ -1,4 +1,4 @@
-"""Snapshot sections of rules version 10: margin terms, marks, matching state and runaway limits."""
+"""Snapshot sections of margin terms, marks, price guards, matching state and runaway limits."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from exchange.engine.reference.control.matching_state import (
     BandSample,
     MatchingState,
     OptionState,
+    PriceGuard,
     TopOrder,
     no_matching_state,
 )
@@ -19,9 +20,10 @@ from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import Listing, State
 from exchange.model.layout import Layout
 from exchange.model.market.corporate_action import PositionLimitAdjusted
-from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.money.margin import SCENARIO_FIFTHS, MarginTerms, MarkChanged
 from exchange.model.money.transfer import Obligation, ObligationChanged
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.money.valuation import ValuationChanged
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.model.wire import margin_records as m
 
 
@@ -86,6 +88,12 @@ def _load_option_state(state: State, row: OptionState) -> None:
 
 def _load_matching(state: State, row: MatchingState) -> None:
     state.listings[row.rules.instrument_id].matching = row
+
+
+def _load_guard(state: State, row: PriceGuard) -> None:
+    if len(row.scenarios) not in {0, len(SCENARIO_FIFTHS)}:
+        raise ValueError("an option has invalid scenarios")
+    state.listings[row.valuation.instrument_id].guard = row
 
 
 def _load_sample(state: State, row: BandSample) -> None:
@@ -172,3 +180,13 @@ _SECTIONS: tuple[Section, ...] = (
     Section(RUNAWAY_HELD_ROW, _held_rows, _load_held),
 )
 MARGIN_SECTIONS = tuple(section._replace(since=RULES_10) for section in _SECTIONS)
+PRICE_GUARDS = Section(
+    Layout(
+        PriceGuard,
+        "valuation record, review_ns u64, supplied_ns u64, strays u8, is_stated u8, scenarios list",
+        *(m.VALUATION, m.SCENARIO_PRICE),
+    ),
+    _of_listings(lambda n, x: [x.guard] * (x.guard != PriceGuard(ValuationChanged(n)))),
+    _load_guard,
+    RULES_11,
+)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from exchange.engine.reference.perpetuals.books import (
+    Backstop,
     Contract,
     LiquidationRound,
     PerpetualPosition,
@@ -15,7 +16,7 @@ from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
 from exchange.model.money.perpetual import LEVERAGE_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
 
 
@@ -28,6 +29,19 @@ class PoolRow(msgspec.Struct, frozen=True, gc=False):
     balance: int
 
 
+class WarnedRow(msgspec.Struct, frozen=True, gc=False):
+    """When a margin pool can be warned again."""
+
+    account_id: int
+    wallet_id: int
+    instrument_id: int
+    again_ns: int
+
+
+_BACKSTOP = Layout(
+    Backstop,
+    "instrument_id u32, spent i256, spent_until_ns u64, carried i256, until_ns u64, back_ns u64",
+)
 _POOL_ID = "account_id u32, wallet_id u32, instrument_id u32"
 _CONTRACT = Layout(
     Contract,
@@ -38,7 +52,9 @@ _CONTRACT = Layout(
 )
 _POSITION = Layout(
     PerpetualPosition,
-    "account_id u32, instrument_id u32, wallet_id u32, leverage u32, mode u8, funding_index i256",
+    "account_id u32, instrument_id u32, wallet_id u32, leverage u32, mode u8, funding_index i256"
+    "| forced_trade_id u64",
+    since=RULES_11,
 )
 
 
@@ -73,6 +89,22 @@ def _load_pool(state: State, row: PoolRow) -> None:
     state.perpetuals.add(PoolId(row.account_id, row.wallet_id, row.instrument_id), row.balance)
 
 
+def _backstops(state: State) -> list[Backstop]:
+    return [state.perpetuals.backstops[number] for number in sorted(state.perpetuals.contracts)]
+
+
+def _load_backstop(state: State, row: Backstop) -> None:
+    state.perpetuals.backstops[row.instrument_id] = row
+
+
+def _warned(state: State) -> list[WarnedRow]:
+    return [WarnedRow(*pool, ts_ns) for pool, ts_ns in sorted(state.perpetuals.warned.items())]
+
+
+def _load_warned(state: State, row: WarnedRow) -> None:
+    state.perpetuals.warned[PoolId(row.account_id, row.wallet_id, row.instrument_id)] = row.again_ns
+
+
 def _rounds(state: State) -> list[LiquidationRound]:
     return [state.perpetuals.round] if state.perpetuals.contracts else []
 
@@ -88,6 +120,8 @@ PERPETUAL_SECTIONS = (
     Section(_CONTRACT, _contracts, _load_contract, RULES_10),
     Section(_POSITION, _positions, _load_position, RULES_10),
     Section(Layout(PoolRow, f"{_POOL_ID}, balance i256"), _pools, _load_pool, RULES_10),
+    Section(_BACKSTOP, _backstops, _load_backstop, RULES_11),
+    Section(Layout(WarnedRow, f"{_POOL_ID}, again_ns u64"), _warned, _load_warned, RULES_11),
     Section(
         Layout(LiquidationRound, f"due_ns u64, visits u64, {_POOL_ID}"),
         _rounds,

@@ -17,7 +17,7 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_SECTIONS
-from exchange.engine.reference.snapshot.margin_sections import MARGIN_SECTIONS
+from exchange.engine.reference.snapshot.margin_sections import MARGIN_SECTIONS, PRICE_GUARDS
 from exchange.engine.reference.snapshot.order_sections import ORDER_SECTIONS
 from exchange.engine.reference.snapshot.perpetual_sections import PERPETUAL_SECTIONS
 from exchange.engine.reference.snapshot.retirement_sections import (
@@ -275,6 +275,7 @@ SECTIONS: tuple[Section, ...] = (
     *PERPETUAL_SECTIONS,
     EARLIER_IDS,
     FORMER_KEYS,
+    PRICE_GUARDS,
 )
 
 

@@ -3,6 +3,7 @@
 
 #include "accounts/split.hpp"
 #include "control/price_bands.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -100,6 +101,7 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   l.last_price = lowered(l.last_price);
   out.emit(LastPriceAdjusted{l.id(), l.last_price});
   convert_session(s, l, lowered);
+  restart_guard(s, out, l, lowered(l.guard.valuation.price));
   take_back(l, aside, 1, 1);
   restart_band(l);
   schedule_sweep(s);

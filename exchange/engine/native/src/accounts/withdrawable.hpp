@@ -3,12 +3,13 @@
 
 #include "risk/collateral.hpp"
 #include "risk/order_holds.hpp"
+#include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
 inline Int256 free_on_margin(State& s, const AccountLimits& limits, uint32_t currency, const Worth& w) {
   Collateral whole = collateral(s, limits.account_id, currency);
-  Int256 spare = whole.spare(limits);
+  Int256 spare = whole.spare(limits) - stale_value(s, limits.account_id, currency);
   if (!link_of(s, currency)) return min(w.cash, spare);
   Int256 own = min(w.cash, w.equity) - flow_with(s, limits.account_id, currency).outgoing;
   u128 rate = rate_of(s, currency);

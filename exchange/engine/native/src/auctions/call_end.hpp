@@ -5,6 +5,7 @@
 #include "book/late_trades.hpp"
 #include "control/phase_table.hpp"
 #include "auctions/uncross.hpp"
+#include "orders/stale_orders.hpp"
 
 namespace lockstep {
 
@@ -28,10 +29,11 @@ inline void publish_closing_price(Emitter& out, const Listing& l) {
 }
 
 // What the uncross executes: nothing if the schedule ends the day's last call as it begins.
-inline Uncross found_at_end(State& s, Listing& l, int to, const Why& why) {
+inline Uncross found_at_end(State& s, Emitter& out, Listing& l, int to, const Why& why) {
   uint64_t length = l.session.call_length_ns;
   bool begins = length && l.session.call_end_ns == later(s.now_ns(), length);
   if (begins && to != Phase::CONTINUOUS_ && why.first == kBySchedule) return {};
+  drop_crossing_orders(s, out, l);
   return indicated(s, l);
 }
 inline bool uncross_is_due(const Listing& l, int to) {
@@ -64,7 +66,7 @@ inline void move_on(State& s, Emitter& out, Listing& l, int to, Why why) {
   if (to == Phase::CONTINUOUS_ && l.session.halted_from == Phase::CLOSING_AUCTION_)
     lead_to(s, out, l, to);
   if (uncross_is_due(l, to)) {
-    Uncross found = found_at_end(s, l, to, why);
+    Uncross found = found_at_end(s, out, l, to, why);
     if (found.price && !l.band().holds(found.price)) {
       if (l.session.is_extended)
         move(s, out, l, Phase::HALTED_, {kByEngine, "uncross outside the band"});
@@ -81,7 +83,7 @@ inline void move_on(State& s, Emitter& out, Listing& l, int to, Why why) {
 }
 inline void uncross_before_close(State& s, Emitter& out, Listing& l, const Why& why) {
   if (!is_call(l.phase) || l.matching.is_ipo) return;
-  Uncross found = found_at_end(s, l, Phase::CLOSED_, why);
+  Uncross found = found_at_end(s, out, l, Phase::CLOSED_, why);
   if (found.price && !l.band().holds(found.price)) return;
   uncross(s, out, l, found);
 }

@@ -132,4 +132,11 @@ inline i128 executable_qty(State& s, Listing& l, Order* incoming, int met_max = 
   return incoming->leaves_qty - trial.need;
 }
 
+// Price of the order that an incoming one of these terms would take first; 0 if none.
+inline int64_t price_taken(const State& s, Listing& l, int side, int64_t price, int64_t qty) {
+  Approach approach = approach_of(s, l, side, price);
+  Order* resting = l.book.opposite(side).next_resting(qty, approach);
+  return resting && is_in_reach(side, price, resting->price) ? approach.price_of(resting) : 0;
+}
+
 }  // namespace lockstep

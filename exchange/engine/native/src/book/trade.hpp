@@ -56,6 +56,7 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
   uint64_t trade_id = ++s.head.last_trade_id;
   if (!buy->in_dark_book()) {
     l.record_print(price, qty);
+    if (l.is_guarded) s.note_price(l, price);
     s.stakes.mark_may_move(l);
     note_late_trade(l.session.late, s.now_ns(), trade_id, price, qty,
                     l.session.rules.min_closing_qty);

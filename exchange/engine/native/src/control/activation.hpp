@@ -4,6 +4,7 @@
 #include "control/admin.hpp"
 #include "retirement/retire.hpp"
 #include "risk/sweep.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -24,6 +25,8 @@ inline void convert_state(State& s, uint32_t version) {
 inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   out.emit(RulesActivated{c.version, s.rules_version});
   convert_state(s, c.version);
+  follow_edition(s, out);
+  for (const PoolId& pool : s.perpetuals.pools()) s.perpetuals.touched.insert(pool);  // some may need a warning
 }
 // Sets the version of a new market, which has no change to publish.
 inline void start_under(State& s, const ActivateRules& c) {

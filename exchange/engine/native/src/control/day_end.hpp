@@ -1,7 +1,7 @@
 // R2, R6.6, R10.1: the end of the trading day.
 #pragma once
 
-#include "auctions/call_end.hpp"
+#include "risk/settlement_price.hpp"
 #include "retirement/retire.hpp"
 
 namespace lockstep {
@@ -23,7 +23,7 @@ inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*
 // Begins an instrument's next day, from its closing price.
 inline void roll_over(State& s, Emitter& out, Listing& l) {
   int64_t tick = l.instrument.tick_size;
-  int64_t price = closing_price(l).first / tick * tick;
+  int64_t price = close_valuation(s, out, l) / tick * tick;
   if (price && price != l.instrument.reference_price && !l.is_retired()) {
     l.instrument.reference_price = price;
     out.emit(InstrumentChanged{0, l.instrument});

@@ -4,6 +4,7 @@
 #include "accounts/trade_booking.hpp"
 #include "control/price_bands.hpp"
 #include "control/schedule.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -78,6 +79,7 @@ inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& 
   if (is_adjusted || (i.reference_price != former.reference_price && !l.perpetual) || l.is_retired()) {
     l.option_state.kept_quote = 0;
     expire_supplied(s, out, l);
+    restart_guard(s, out, l, i.reference_price && i.reference_price != former.reference_price ? i.reference_price : l.mark());
   }
   restart_band(l);
 }

@@ -106,6 +106,11 @@ struct Reducer {
 inline OptionState plain_option_state(uint32_t instrument_id) { return {instrument_id, 0, 1, 1}; }
 inline MatchingState no_matching_state(uint32_t instrument_id) { return {{instrument_id}, {instrument_id}}; }
 
+// A price, moved no further from the guard price than it may be.
+inline int64_t held_by(const ValuationChanged& v, int64_t price) {
+  return v.price ? std::max(v.low, std::min(price ? price : v.price, v.high)) : price;
+}
+
 // Orders in a call, and what they cannot execute (R6.2).
 using Idle = std::vector<std::pair<Order*, int64_t>>;
 
@@ -135,6 +140,10 @@ struct Listing {
   bool has_matching_rules = false;  // or once had
   bool is_bounded = true;         // headroom can cover a stake in it
   bool has_plain_bounds = true;   // and needs no look at its terms for that
+  bool is_guarded = false;        // it has a guard price, or takes its first price as one
+  bool has_price_checks = false;  // it is guarded or a perpetual
+  bool is_anchored = false;       // collars start from its valuation price
+  int64_t safe_buy = 0, safe_sale = 0;  // limits up to these pass orders/protection.hpp
   Perpetual* perpetual = nullptr;
   int64_t adv_qty = 0;            // cached from `State::adv_qty`
   uint64_t adv_in = 0;            // in this era of `Stakes`
@@ -169,6 +178,7 @@ struct Listing {
   MarkChanged supplied;
   OptionState option_state;
   MatchingState matching;
+  PriceGuard guard;
   std::deque<BandSample> samples;  // the trades in the window of its band's reference, oldest first
   std::vector<Listing*> followers;  // options whose `kept_mark` rests on this one's
   Listing* follows = nullptr;       // among whose followers it is
@@ -180,7 +190,7 @@ struct Listing {
           std::set<uint32_t>& dark_touched)
       : book(id, levels, dirty), dark(id, dark_touched) {
     session.rules = default_rules(id);
-    margin.instrument_id = supplied.mark.instrument_id = id;
+    margin.instrument_id = supplied.mark.instrument_id = guard.valuation.instrument_id = id;
     option_state = plain_option_state(id);
     matching = no_matching_state(id);
   }
@@ -212,7 +222,7 @@ struct Listing {
     derive_flags();
   }
 
-  void derive_flags() {
+  [[gnu::noinline]] void derive_flags() {
     is_special |= underlying != nullptr;
     is_modelled = underlying || perpetual || supplied.mark.mark_price;
     has_own_margin = underlying || (has_margin_terms() && !is_pair);
@@ -220,6 +230,23 @@ struct Listing {
     has_fixed_fees = most_per_unit || most_per_order;
     is_bounded = underlying || !(has_own_margin && (is_future() || margin.initial_amount));
     has_plain_bounds = !has_fixed_fees && !is_pair && !instrument.option.underlying_id && !has_own_margin;
+    const ValuationChanged& v = guard.valuation;
+    int64_t given = supplied.mark.mark_price, low = given ? given : v.low, high = given ? given : v.high;
+    is_guarded = v.price || v.protection_bp;
+    has_price_checks = is_guarded || perpetual;
+    is_anchored = !underlying && (perpetual || v.price || (given && guard.supplied_ns));
+    bool is_known = is_guarded && low && !v.is_stale && !underlying;
+    safe_buy = is_known ? low + std::min(width_at(low), kPriceMax - low) : 0;
+    safe_sale = is_known ? std::max<int64_t>(high - width_at(low), 1) : INT64_MAX;
+  }
+  [[gnu::always_inline]] bool needs_price_checks(int side, int64_t price) const {
+    return has_price_checks && (side == Side::BUY_ ? !price || price > safe_buy : price < safe_sale);
+  }
+  // R19.1: the protection width around a price. Options move further, and cheap ones most.
+  int64_t width_at(int64_t price) const {
+    i128 bp = guard.valuation.protection_bp ? guard.valuation.protection_bp : kProtectionBp;
+    i128 base = underlying ? i128{5} * price + strike() / 10 : price;
+    return static_cast<int64_t>(std::min<i128>(std::max(base * bp / 10'000, i128{2} * tick_at(instrument, price)), kPriceMax));
   }
   bool has_margin_terms() const { return margin != MarginTerms{id()}; }
   bool is_call_option() const { return instrument.option.option_type == OptionType::CALL_; }
@@ -264,12 +291,21 @@ struct Listing {
     int64_t reference = instrument.reference_price;
     return session.has_traded || !reference ? last_price : reference;
   }
-  // Where collars start. A perpetual's mark can move far without a trade, so it counts there.
-  int64_t anchor() const { return perpetual && perpetual->mark ? perpetual->mark : mark(); }
-  // The price that positions are valued at: the mark, held within the displayed bid and ask. Quotes
-  // move it towards what was paid only: the reference price and the average of late trades.
+  // Where collars start: the valuation price, if that is more than the market's own.
+  int64_t anchor() const { return is_anchored ? valued_anchor() : mark(); }
+  [[gnu::noinline, gnu::pure]] int64_t valued_anchor() const {
+    int64_t price = quoted_mark();
+    return price ? price : mark();
+  }
+  // The valuation price.
   int64_t quoted_mark() const {
     if (is_modelled) [[unlikely]] return modelled_mark(*this);
+    int64_t own = within_quotes();
+    return is_guarded ? held_by(guard.valuation, own) : own;
+  }
+  // The mark, held within the displayed bid and ask. Quotes move it towards what was paid only: the
+  // reference price and the average of late trades.
+  int64_t within_quotes() const {
     int64_t found = mark();
     const int64_t bid = book.shown().bid, ask = book.shown().ask;
     bool is_market = phase == Phase::CONTINUOUS_ && bid && bid < ask;

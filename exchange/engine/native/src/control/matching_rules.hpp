@@ -4,6 +4,7 @@
 #include "auctions/call_end.hpp"
 #include "control/price_bands.hpp"
 #include "control/scope.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -59,6 +60,7 @@ inline const char* fault_of(const MatchingRules& r) {
     begin_call(s, out, l, Phase::OPENING_AUCTION_, {c.operator_, "IPO"});
   } else if (l.phase == Phase::OPENING_AUCTION_) {
     move_on(s, out, l, Phase::CONTINUOUS_, {c.operator_, "IPO released"});
+    restart_guard(s, out, l, l.mark());
   }
 }
 

@@ -79,6 +79,10 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
     session.halted_from = static_cast<uint8_t>(previous);
   l.phase = static_cast<uint8_t>(phase);
   note_close(s, l, phase);
+  if (is_open_phase(phase)) {
+    l.guard.is_stated = 0;
+    s.note_quotes(l);
+  }
   if (phase == Phase::CONTINUOUS_ && !s.brackets.exits.empty())
     l.each_open([&](Order* o) { s.brackets.note(o); });
   s.stakes.mark_may_move(l);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/refdata.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -53,6 +54,7 @@ inline void store_record(State& s, Emitter& out, const PutRecord& c) {
   out.emit(AdminAccepted{kind, is_retry, 0, c.request_id, c.operator_});
   if (is_retry) return out.emit(RecordChanged{0, *record});
   store_record(s, out, c);
+  if (c.namespace_ == kPolicies && c.key == kEditionKey) follow_edition(s, out);
 }
 
 inline Verdict judge(State& s, const DeleteRecord& c) {
@@ -64,6 +66,7 @@ inline Verdict judge(State& s, const DeleteRecord& c) {
 inline void effect(State& s, Emitter& out, const DeleteRecord& c) {
   s.records.erase(c.namespace_, c.key);
   out.emit(RecordChanged{1, written(s, out, c, "")});
+  if (c.namespace_ == kPolicies && c.key == kEditionKey) follow_edition(s, out);
 }
 
 }  // namespace lockstep

@@ -5,6 +5,7 @@
 #include "control/instrument_fields.hpp"
 #include "control/instrument_terms.hpp"
 #include "perpetuals/contracts.hpp"
+#include "risk/settlement_price.hpp"
 
 namespace lockstep {
 
@@ -31,6 +32,7 @@ inline void effect(State& s, Emitter& out, const CreateInstrument& c) {
   Listing& l = *s.add_listing(i);
   s.link_option(l);
   out.emit(InstrumentChanged{1, l.instrument});
+  take_edition(s, out, l);
 }
 constexpr uint32_t kBasicFields = (1u << 16) - 1, kAllFields = (1u << 28) - 1;
 constexpr uint32_t kSymbolField = 1u << 1, kReferencePrice = 1u << 11;
@@ -80,14 +82,22 @@ inline const char* changed_units(const Instrument& i, const Instrument& former) 
 inline bool ends_future(const Instrument& i) {
   return i.asset_class == AssetClass::FUTURE_ && i.status == InstrumentStatus::RETIRED_;
 }
-// R6.6: a reference price that is set after the trading of the day is its closing price. One that
-// stays as it is counts if nothing else is named: it may have come along.
-inline bool names_closing_price(const Listing& l, const UpdateInstrument& c) {
+// A reference price that stays as it is counts only alone: it may have come along.
+inline bool names_price(const Listing& l, const UpdateInstrument& c) {
   int64_t price = c.instrument.reference_price;
-  bool named = c.mask == kReferencePrice ||
-               (c.mask & kReferencePrice && price != l.instrument.reference_price);
-  bool has_ended = l.phase == Phase::POST_CLOSE_ || l.phase == Phase::CLOSED_;
-  return named && price && has_ended && l.session.has_traded;
+  return price && (c.mask == kReferencePrice || (c.mask & kReferencePrice && price != l.instrument.reference_price));
+}
+inline bool is_after_trading(const Listing& l) { return l.phase == Phase::POST_CLOSE_ || l.phase == Phase::CLOSED_; }
+// R6.6: a reference price that is set after the trading of the day is its closing price.
+inline bool names_closing_price(const Listing& l, const UpdateInstrument& c) {
+  return names_price(l, c) && is_after_trading(l) && l.session.has_traded;
+}
+// R19.5: an operator's price needs no check, and releases a settlement that was withheld.
+inline void take_stated_price(State& s, Emitter& out, Listing& l, int64_t withheld_price) {
+  if (s.rules_version < kRules11 || l.is_retired() || l.perpetual) return;
+  l.guard.is_stated = l.is_future() && is_after_trading(l);
+  restart_guard(s, out, l, l.instrument.reference_price);
+  if (withheld_price) settle_variation(s, out, &l);
 }
 inline Verdict judge(State& s, const UpdateInstrument& c) {
   Listing* l = s.listing(c.instrument.instrument_id);
@@ -105,13 +115,19 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   std::string fault = fault_of(i, s.rules_version);
   if (fault.empty()) fault = terms_fault(s, i, &former);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
-  if (i == former && !names_closing_price(*l, c)) return refuse(R::NO_CHANGE_);
+  bool approves = l->guard.valuation.withheld_price && names_price(*l, c);
+  if (i == former && !approves && !names_closing_price(*l, c)) return refuse(R::NO_CHANGE_);
   const char* with_positions = changed_units(i, former);
   if (l->perpetual) {
     Verdict v = perp::judge_update(*l, i, with_positions);
     int64_t named = c.mask & kReferencePrice ? i.reference_price : 0;
     if (!v.reason && ends_future(i)) v = perp::judge_settlement(s, *l, named ? named : l->perpetual->mark);
     if (v.reason) return v;
+  } else if (ends_future(i) && !(c.mask & kReferencePrice && i.reference_price)) {
+    if (auto [price, doubted_by] = settlement_of(s, *l); doubted_by) {
+      std::string why = price == doubted_by ? " is stale" : " is far from " + price_text(*l, doubted_by);
+      return refuse(R::STALE_PRICE_, "the settlement price " + price_text(*l, price) + why + "; state a reference price");
+    }
   }
   bool held = false;
   for (auto& a : s.accounts) {
@@ -141,7 +157,9 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   const Instrument former = l->instrument;
   Instrument now = masked(former, c.instrument, c.mask);
   if (converts(now, former)) now.converted_at_trade_id = s.head.last_trade_id;
-  bool is_closing_price = names_closing_price(*l, c);
+  bool is_closing_price = names_closing_price(*l, c), is_stated = names_price(*l, c);
+  int64_t withheld = l->guard.valuation.withheld_price;
+  int64_t settlement = s.rules_version >= kRules11 && l->is_future() ? settlement_of(s, *l).price : 0;
   if (is_closing_price) {
     l->session.has_traded = false;
     l->session.auction_close = 0;
@@ -157,6 +175,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   s.put_instrument(l, now);
   out.emit(InstrumentChanged{0, l->instrument});
   apply_terms(s, out, *l, former, c.operator_);
+  if (is_stated) take_stated_price(s, out, *l, withheld);
   if (!is_converted) take_back(*l, aside);
   if (is_closing_price) publish_closing_price(out, *l);
   s.calls_touched.insert(l->id());
@@ -171,7 +190,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   if (!ends_future(l->instrument)) return;
   int64_t named = c.mask & kReferencePrice ? l->instrument.reference_price : 0;
   if (l->perpetual) return perp::settle_perpetual(s, out, *l, named ? named : l->perpetual->mark, why);
-  settle_finally(s, out, *l, named ? named : final_price(*l), why);
+  settle_finally(s, out, *l, named ? named : settlement ? settlement : final_price(*l), why);
 }
 inline void put_account_limits(State& s, const AccountLimits& limits);
 template <class Command>

@@ -4,6 +4,7 @@
 #include "control/bands.hpp"
 #include "control/breaker.hpp"
 #include "control/scope.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -55,6 +56,7 @@ inline void effect(State& s, Emitter& out, const SetIndex& c) {
   l.session.has_traded = true;
   l.session.late.clear();
   out.emit(IndexChanged{c.instrument_id, c.price});
+  follow_price(s, out, l, c.price);
   watch_decline(s, out, l, c.price);
 }
 

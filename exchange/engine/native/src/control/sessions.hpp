@@ -4,6 +4,7 @@
 #include "control/admin.hpp"
 #include "auctions/calls.hpp"
 #include "orders/removal.hpp"
+#include "perpetuals/backstop.hpp"
 
 namespace lockstep {
 
@@ -49,6 +50,7 @@ inline void epoch_started(State& s, Emitter& out, const EpochStarted& c) {
   uint64_t back_ns = later(s.now_ns(), kReturnNs);
   prolong_calls(s, out, back_ns);
   postpone_liquidations(s, back_ns);
+  perp::await_members(s, back_ns);
 }
 
 }  // namespace lockstep

@@ -3,6 +3,7 @@
 
 #include "book/matching.hpp"
 #include "perpetuals/order_checks.hpp"
+#include "orders/protection.hpp"
 
 namespace lockstep {
 
@@ -10,12 +11,6 @@ inline bool is_valid_price(const Listing& l, i128 price) {
   return 1 <= price && price <= kPriceMax && l.band().holds(price);
 }
 
-// Price of the order that an incoming one of these terms would take first; 0 if none.
-inline int64_t price_taken(const State& s, Listing& l, int side, int64_t price, int64_t qty) {
-  Approach approach = approach_of(s, l, side, price);
-  Order* resting = l.book.opposite(side).next_resting(qty, approach);
-  return resting && is_in_reach(side, price, resting->price) ? approach.price_of(resting) : 0;
-}
 // The tick nearest to a price that does not take it; 0 if no valid price is left.
 inline int64_t price_beside(const Listing& l, int side, int64_t taken) {
   i128 tick = l.instrument.tick_size;
@@ -71,10 +66,11 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
   out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
 }
 
-// R7.6: what a released stop cannot trade inside the band rests as far as it may go.
-[[gnu::noinline]] inline void hold_stop_at_band(State& s, Emitter& out, const Listing& l, Order* o) {
-  if (!l.matching.band.high || l.phase != Phase::CONTINUOUS_ || o->price || !o->terms().stop_price) return;
-  int64_t bound = bound_of(l, o), tick = l.instrument.tick_size, worst = o->extras().worst_price;
+// R4.7, R7.6: what a released stop cannot trade rests as far as it may go.
+[[gnu::noinline]] inline void hold_stop(State& s, Emitter& out, const Listing& l, Order* o) {
+  bool is_capped = o->cap_price() && s.rules_version >= kRules11 && o->time_in_force != TimeInForce::IOC_;
+  if (!o->terms().stop_price || !(is_capped || (l.matching.band.high && l.phase == Phase::CONTINUOUS_))) return;
+  int64_t bound = bound_of(l, o), tick = l.instrument.tick_size, worst = is_capped ? 0 : o->extras().worst_price;
   i128 price = o->is_buy() ? std::min(bound, worst ? worst : bound) / tick * tick : (i128{bound} + tick - 1) / tick * tick;
   price = on_tick_table(l.instrument, price, o->side);
   if (price < 1 || price > kPriceMax) return;
@@ -82,9 +78,18 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
   out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
 }
 
+// R18.6, R19.3, R19.4; false = the order is canceled.
+[[gnu::noinline]] inline bool admit_by_mark(State& s, Emitter& out, Listing& l, Order* o) {
+  if (!(l.perpetual ? perp::admit_incoming(s, out, l, o) : protect_incoming(s, out, l, o))) return false;
+  if (l.phase == Phase::CONTINUOUS_ && o->time_in_force != TimeInForce::AT_THE_CLOSE_ && !o->in_dark_book() && o->ord_type != OrdType::PEGGED_)
+    drop_opening_orders(s, out, l, o->side, bound_of(l, o));
+  return true;
+}
+
 // Lets a live order that stands nowhere act as incoming order, and settles what is left.
 inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
-  if (l.perpetual && !perp::admit_incoming(s, out, l, o)) [[unlikely]] return;
+  if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price))) [[unlikely]]
+    if (!admit_by_mark(s, out, l, o)) return;
   if (o->in_dark_book()) return enter_dark(s, out, l, o);
   if (o->ord_type == OrdType::PEGGED_) return enter_peg(s, out, l, o);
   bool at_the_close = o->time_in_force == TimeInForce::AT_THE_CLOSE_;
@@ -99,7 +104,7 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
   auto entered_qty = o->order_qty;
   match(s, out, l, o);
   if (!o->leaves_qty) return;
-  if (l.has_matching_rules) [[unlikely]] hold_stop_at_band(s, out, l, o);
+  if (!o->price) [[unlikely]] hold_stop(s, out, l, o);
   bool waits = !matches || l.phase == Phase::VOLATILITY_AUCTION_;
   if (waits && converts && !o->cum_qty) {
     // Unless a restatement has told its limit, it takes the price of the auction.

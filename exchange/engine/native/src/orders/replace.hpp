@@ -76,10 +76,11 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
   return taken &&
          !((o->flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o->side, taken));
 }
-inline Reason refuse_in_perpetual(State& s, Listing& l, const Replacement& r) {
+[[gnu::noinline]] inline Reason refuse_by_mark(State& s, Listing& l, const Replacement& r) {
   const Order* o = r.order;
   int64_t qty = r.order_qty - o->cum_qty;
   if (o->is_suspended() || qty <= 0 || r.is_reduction()) return 0;
+  if (!l.perpetual) return o->is_waiting ? 0 : refuse_by_price(s, l, offer_of(*o, qty, r.price, o->leaves_qty));
   return perp::refuse_ticket(s, l, {o->account_id, o->side, o->flags, qty, r.price, o->order_id}, o->is_waiting ? r.terms.stop_price : 0);
 }
 inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
@@ -95,7 +96,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (Reason why = refuse_worse(s, l, r)) return why;
   if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id))
     return why;
-  if (Reason why = l.perpetual ? refuse_in_perpetual(s, l, r) : 0) return why;
+  if (Reason why = l.needs_price_checks(r.order->side, r.price) ? refuse_by_mark(s, l, r) : 0) return why;
   if (r.keeps_terms() && r.order_qty == r.order->order_qty) return R::NOTHING_TO_REPLACE_;
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;

@@ -122,21 +122,23 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   return 0;
 }
 
-[[gnu::noinline]] inline Reason refuse_in_perpetual(State& s, Listing& l, NewOrder o, const OrderTerms& t, const Origin& origin) {
+[[gnu::noinline]] inline Reason refuse_by_mark(State& s, Listing& l, NewOrder o, const OrderTerms& t, const Origin& origin) {
   if (is_sized_at_release(l, o, t)) {
     i128 room = std::max<i128>(room_to_reduce(s, o.account_id, l.id(), o.side), l.instrument.min_order_qty);
     o.order_qty = static_cast<int64_t>(std::min<i128>(o.order_qty, room));
   }
   const AccountLimits* limits = limits_of(s, o.account_id);
   if (Reason r = refuse_size_and_price(s, l, o, t, origin, limits)) return r;
+  if (l.is_guarded && !t.stop_price && t.parent_cl_ord_id.empty())
+    if (Reason r = refuse_by_price(s, l, offer_of(o, o.order_qty, o.price))) return r;
   if (Reason r = limits ? refuse_new(s, l, o, t) : 0) return r;
-  return perp::refuse_order(s, l, o, t);
+  return l.perpetual ? perp::refuse_order(s, l, o, t) : 0;
 }
 
 // R8.6 to R8.13.
 [[gnu::always_inline]] inline Reason refuse_risk(State& s, Listing& l, const NewOrder& o,
                                                  const OrderTerms& t, const Origin& origin) {
-  if (l.perpetual) [[unlikely]] return refuse_in_perpetual(s, l, o, t, origin);
+  if (l.needs_price_checks(o.side, o.price)) [[unlikely]] return refuse_by_mark(s, l, o, t, origin);
   const AccountLimits* limits = limits_of(s, o.account_id);
   if (Reason r = refuse_size_and_price(s, l, o, t, origin, limits)) return r;
   return limits ? refuse_new(s, l, o, t) : 0;

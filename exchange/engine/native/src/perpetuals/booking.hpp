@@ -57,10 +57,14 @@ inline void draw(State& s, const PositionEntry& p, const Int256& wanted) {
     Int256 loss = is_buyer ? now.buy_fee - r.buy_fee + moved : now.sell_fee - r.sell_fee - moved;
     PositionEntry spare;
     PositionEntry& p = position_or(s, is_buyer ? r.buy_account_id : r.sell_account_id, l, spare);
+    std::string who = is_buyer ? "the buyer's wallet" : "the seller's wallet";
+    if (now.qty != r.qty && p.forced_trade_id > r.trade_id)
+      return refuse(R::TRADE_FINAL_, who + " was liquidated or deleveraged since, in trade " + std::to_string(p.forced_trade_id) +
+                                         "; correct the price instead, or settle in cash");
     Int256 means = worth_of(s, p.pool()).equity;
     if (p.is_isolated()) means += max(worth_of(s, p.wallet()).surplus(), 0);
     if (loss > max(means, 0))
-      return refuse(R::INSUFFICIENT_BALANCE_, needs_text(is_buyer ? "the buyer's wallet" : "the seller's wallet", loss, means, l.currency));
+      return refuse(R::INSUFFICIENT_BALANCE_, needs_text(who, loss, means, l.currency));
   }
   return permit();
 }

@@ -52,6 +52,7 @@ struct PerpetualSide {
 struct Perpetual : Contract {
   Sorted<uint32_t> holders{};
   PerpetualSide longs{}, shorts{};
+  Backstop backstop{};
   Int256 deficits{};  // of a currency's first perpetual: the sum over its endangered pools
 
   PerpetualSide& side(bool is_long) { return is_long ? longs : shorts; }
@@ -67,6 +68,8 @@ struct PerpetualBooks {
   std::deque<PerpetualAccount> accounts;  // by id; it grows on demand
   LiquidationRound round;
   std::map<PoolId, Int256> endangered;  // the pools below maintenance margin, with their deficits
+  std::map<PoolId, uint64_t> warned;    // when each can be warned again
+  std::set<PoolId> unwarned;            // the pools that are due a warning
   std::set<PoolId> touched;             // by the running command
   uint32_t liquidated = 0, deleveraged = 0;  // the accounts whose forced orders are trading
   std::string refusal;                       // the detail of the rejection that is about to be reported

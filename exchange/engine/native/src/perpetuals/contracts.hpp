@@ -5,6 +5,7 @@
 #include "control/scope.hpp"
 #include "perpetuals/booking.hpp"
 #include "risk/sweep.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -28,7 +29,11 @@ inline const char* fault_of(const PerpetualTerms& t) {
   if (!is_period(t.basis_window_ns)) return "basis_window_ns";
   if (t.basis_cap > kPerpetualRateMax) return "basis_cap";
   if (!t.price_band || t.price_band > kPerpetualRateMax) return "price_band";
-  return t.liquidation_fee > kPerpetualRateMax ? "liquidation_fee" : nullptr;
+  if (t.liquidation_fee > kPerpetualRateMax) return "liquidation_fee";
+  if (!is_period(t.premium_period_ns)) return "premium_period_ns";
+  if (t.open_interest_cap > kNotionalMax) return "open_interest_cap";
+  if (t.fund_budget > kNotionalMax) return "fund_budget";
+  return t.backstop_ns > 86'400 * kSecondNs ? "backstop_ns" : nullptr;
 }
 
 [[gnu::cold]] inline Verdict judge(State& s, const SetPerpetual& c) {
@@ -58,6 +63,7 @@ inline const char* fault_of(const PerpetualTerms& t) {
     expire_supplied(s, out, l);
     s.trades.finish(l.id());
     s.put_contract({c.terms, others.empty() ? l.id() : others[0]->wallet_id});
+    restart_guard(s, out, l, 0);
   }
   Perpetual& contract = *l.perpetual;
   contract.terms = c.terms;

@@ -8,8 +8,9 @@ namespace lockstep::perp {
 inline int64_t within(i128 value, int64_t bound) { return static_cast<int64_t>(std::clamp<i128>(value, -bound, bound)); }
 
 // The rate that follows from the interval's premiums so far.
-inline int64_t funding_rate(const Contract& c) {
+inline int64_t funding_rate(const Contract& c, uint32_t rules_version) {
   i128 premium = static_cast<i128>(c.premium_sum.low()) / std::max<uint64_t>(c.premium_ns, 1);
+  if (rules_version >= kRules11) premium = premium * c.terms.funding_interval_ns / c.terms.premium_period_ns;
   return within(premium + within(c.terms.interest_rate - premium, c.terms.interest_clamp), c.terms.funding_cap);
 }
 
@@ -24,7 +25,7 @@ inline void schedule_funding(State& s, Contract& c) {
 [[gnu::noinline]] inline void fix_funding(State& s, Emitter& out, Listing& l) {
   Contract& c = *l.perpetual;
   if (c.next_funding_ns > s.now_ns() || !l.supplied.until_ts_ns) return;
-  int64_t rate = c.last_funding_rate = funding_rate(c);
+  int64_t rate = c.last_funding_rate = funding_rate(c, s.rules_version);
   out.emit(FundingFixed{l.id(), c.next_funding_ns, rate, c.mark, c.open_interest});
   c.funding_index += signed_by(rate > 0 ? 1 : -1, at_rate(size_of(l, c.mark), static_cast<uint32_t>(std::abs(rate))));
   c.premium_sum = {};

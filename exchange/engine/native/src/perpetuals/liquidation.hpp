@@ -4,6 +4,8 @@
 #include "perpetuals/funding.hpp"
 #include "perpetuals/order_checks.hpp"
 #include "risk/forced_orders.hpp"
+#include "perpetuals/backstop.hpp"
+#include "perpetuals/margin_warnings.hpp"
 
 namespace lockstep::perp {
 
@@ -32,15 +34,31 @@ inline bool is_live(const State& s, const Listing& l) {
          !is_killed(s, Scope{KillScope::MARKET_, 0}, Scope{KillScope::INSTRUMENT_, l.id()});
 }
 
+// Reduce-only orders stay, and so do stops, as far as they close the position.
 inline void cancel_orders(State& s, Emitter& out, const PositionEntry& p) {
-  for (Order* o : s.select(0, p.account_id, p.instrument_id, 0))
-    if (!(o->flags & OrderFlag::REDUCE_ONLY_)) cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
+  for (Order* o : s.select(0, p.account_id, p.instrument_id, 0)) {
+    if (o->flags & OrderFlag::REDUCE_ONLY_) continue;
+    i128 room = room_to_reduce(*p.listing, p.qty(), o->side);
+    if (!o->terms().stop_price || o->is_suspended() || !room || s.rules_version < kRules11) {
+      cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
+    } else if (o->leaves_qty > room) {
+      s.lower(o, o->leaves_qty - static_cast<int64_t>(room));
+      out.emit(Restated{CancelReason::FORCED_LIQUIDATION_, o->state()});
+    }
+  }
+}
+
+inline void note_forced(State& s, Emitter& out, PositionEntry& p, const PoolWorth& was) {
+  if (s.rules_version < kRules11) return;
+  p.forced_trade_id = s.head.last_trade_id;
+  charge_budget(s, contract_of(p).backstop, realised_deficit(worth_of(s, p.pool())) - realised_deficit(was));
+  cancel_orders(s, out, p);
 }
 
 // How far through the mark the pool, and in a deficit the fund, can pay for closing. What the fund
 // lacks falls on the position that lost it, so those who gained it bear it.
 inline Int256 forced_reach(State& s, const PositionEntry& p, const PoolWorth& w) {
-  Int256 means = w.equity.negative() ? w.equity + fund_means(s, *p.listing) : w.equity;
+  Int256 means = w.equity.negative() ? w.equity + fund_cover(s, *p.listing, realised_deficit(w)) : w.equity;
   return min(w.distance(means, contract_of(p).mark), quotient(max(means, unrealised_of(p)), abs(size_of(*p.listing, p.qty()))));
 }
 
@@ -58,7 +76,8 @@ inline bool close_in_book(State& s, Emitter& out, const PositionEntry& p, const 
   uint32_t rate = terms.price_band;
   i128 kept = 0;
   if (w.equity.negative()) {
-    rate = std::min(rate, terms.tiers[0].maintenance_rate);
+    // Right after a failover, only far orders may be left in the book.
+    if (s.rules_version < kRules11 || s.now_ns() < l.perpetual->backstop.back_ns) rate = std::min(rate, terms.tiers[0].maintenance_rate);
   } else {
     for (const MarginTier& tier : terms.tiers)
       if (Int256(tier.notional_cap) < abs(marked_value(p))) kept = static_cast<i128>(tier.notional_cap / size_of(l, mark).low());
@@ -90,7 +109,8 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   cancel_orders(s, out, other);
   int64_t qty = forced_qty(l, std::min(-sign * p.qty(), sign * other.qty()));
   Int256 wanted = -quotient(forced_reach(s, p, w), tick);
-  Int256 most = quotient(worth_of(s, other.pool()).equity, size_of(l, qty) * tick);
+  PoolWorth others = worth_of(s, other.pool());
+  Int256 most = quotient(others.equity, size_of(l, qty) * tick);
   int64_t price = price_through(l, -sign, max(min(wanted, most), 0) * tick);
   Order* own = liquidation_order(s, out, p, w, sign * qty, OrderFlag::DARK_BOOK_);
   Order* met = accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_});
@@ -98,6 +118,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   s.perpetuals.deleveraged = other.account_id;
   execute(s, out, sign > 0 ? own : met, sign > 0 ? met : own, price, qty, 0);
   s.perpetuals.liquidated = s.perpetuals.deleveraged = 0;
+  note_forced(s, out, other, others);
   return true;
 }
 
@@ -112,14 +133,17 @@ inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
   }
   PoolWorth w = worth_of(s, pool);
   if (!w.gross) close_pool(s, out, listing_of(s, pool), pool);
-  if (!w.surplus().negative() || live.empty()) return false;
+  if (!(w.surplus() + (s.rules_version >= kRules11 ? w.doubt : 0)).negative() || live.empty()) return false;
   for (auto& [id, p] : positions)
     if (p.pool() == pool) cancel_orders(s, out, p);
   if (w.equity.negative())
     for (auto& [priority, id] : live) priority = unrealised_of(positions[id]);
   std::sort(live.begin(), live.end());
   for (auto& [priority, id] : live) {
-    if (!close_in_book(s, out, positions[id], w) && !deleverage(s, out, positions[id], w)) continue;
+    bool has_traded = close_in_book(s, out, positions[id], w);
+    if (!has_traded && carries(s, s.at(id), w)) return false;
+    if (!has_traded && !deleverage(s, out, positions[id], w)) continue;
+    note_forced(s, out, positions[id], w);
     if (!worth_of(s, pool).gross) close_pool(s, out, s.at(id), pool);
     return true;
   }
@@ -134,16 +158,22 @@ inline void visit_next(State& s, Emitter& out) {
   PoolId pool = (next == endangered.end() ? endangered.begin() : next)->first;
   bool is_done = !liquidation_step(s, out, pool);
   turn = {turn.due_ns, turn.visits - is_done, pool.account_id, pool.wallet_id, pool.instrument_id + is_done};
+  // Otherwise a round would count a carried deficit twice.
+  if (!is_done && s.rules_version >= kRules11 && !worth_of(s, pool).surplus().negative()) --turn.visits;
 }
 
 // The slice after the last one finds nothing to do and sets no timer.
 [[gnu::noinline]] inline void run_slice(State& s, Emitter& out) {
   PerpetualBooks& books = s.perpetuals;
-  bool has_worked = book_some_funding(s, out);
+  bool has_worked = warn_some(s, out);
+  has_worked |= book_some_funding(s, out);
   for (uint32_t n = 0; n < kSliceSteps; ++n) {
     review_pools(s, out);
     if (books.endangered.empty()) books.round.visits = 0;
-    if (!books.round.visits) break;
+    if (!books.round.visits) {
+      end_waits(s);
+      break;
+    }
     has_worked = true;
     visit_next(s, out);
   }

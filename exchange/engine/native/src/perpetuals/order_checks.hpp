@@ -3,6 +3,7 @@
 
 #include "perpetuals/pools.hpp"
 #include "risk/shortfall.hpp"
+#include "book/availability.hpp"
 
 namespace lockstep::perp {
 
@@ -44,8 +45,33 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
          number_text(price_through(l, sign, reach), l.instrument.price_decimals);
 }
 
+[[gnu::cold]] inline std::string band_text(const State& s, const Listing& l) {
+  std::string text = "the band around the mark";
+  if (s.rules_version < kRules11) return text;
+  return text + " (" + price_text(l, l.perpetual->mark) + (l.supplied.until_ts_ns ? ", from the index)" : ", from the stale index)");
+}
+
+// Why an order could take the open interest beyond its cap, or "". A trade raises it only if both
+// sides open, so makers can go on quoting to those who close.
+[[gnu::noinline]] inline std::string above_cap(State& s, Listing& l, const Ticket& t) {
+  const Contract& c = *l.perpetual;
+  if (!c.terms.open_interest_cap || t.flags & OrderFlag::REDUCE_ONLY_) return "";
+  i128 opened = t.qty - std::max<i128>(-sign_of(t.side) * s.position(t.account_id, l.id()), 0);
+  if (l.phase != Phase::CONTINUOUS_) {  // the whole side may execute at once
+    for (Order* o = l.book.side(t.side).market.head; o; o = o->next) opened += o->leaves_qty;
+    for (auto& rung : l.book.side(t.side).rungs) opened += rung.level->auction_qty;
+  } else if (!price_taken(s, l, t.side, t.price, t.qty)) {
+    return "";
+  }
+  Int256 value = (c.open_interest + opened) * size_of(l, c.mark), cap = c.terms.open_interest_cap;
+  if (opened <= 0 || value <= cap) return "";
+  return "open interest is capped at " + cash_text(cap) + " " + l.currency + ", and could reach " + cash_text(value) + " with this order";
+}
+
 inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64_t price, uint64_t replaces) {
   PoolWorth w = worth_of(s, p.pool());
+  if ((w.equity + w.doubt).negative() && s.rules_version >= kRules11)
+    return w.distance(w.equity, contract_of(p).mark);  // only a liquidation uses the fund
   Int256 free = w.equity - commitments_of(s, p.pool(), w, replaces).cost, size = size_of(*p.listing, qty);
   Int256 reach = max(w.distance(free, contract_of(p).mark), quotient(free - w.maintenance, size));
   return max(reach + quotient(-fee_for(s, p, price, qty), size), 0);
@@ -66,10 +92,10 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   bool reduces = t.flags & OrderFlag::REDUCE_ONLY_ || (t.qty <= closable && after == before);
   if (!reduces && (!l.supplied.until_ts_ns || worth_of(s, p.wallet()).is_stale)) return {R::NO_INDEX_PRICE_, kStaleDetail};
   Int256 through = t.tried ? std::max<int64_t>(sign * (t.tried - mark), 0) : 0, reach = at_rate(mark, l.perpetual->terms.price_band);
-  if (through > reach) return {R::PRICE_OUT_OF_BAND_, ends_at("the band around the mark", l, sign, reach)};
+  if (through > reach) return {R::PRICE_OUT_OF_BAND_, ends_at(band_text(s, l), l, sign, reach)};
   if (closable > 0 && (reduces || p.is_isolated())) {
     reach = min(reach, closing_reach(s, p, static_cast<int64_t>(std::min<i128>(t.qty, closable)), price, t.replaces));
-    if (through > reach) return {R::INSUFFICIENT_MARGIN_, ends_at("the position's margin", l, sign, reach)};
+    if (t.tried && Int256(sign * (t.tried - mark)) > reach) return {R::INSUFFICIENT_MARGIN_, ends_at("the position's margin", l, sign, reach)};
   }
   if (reduces) return {0, "", reach};
   if (PoolWorth w = worth_of(s, p.pool()); w.surplus().negative())
@@ -90,6 +116,7 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   else if (t.price || l.phase == Phase::CONTINUOUS_)
     t.tried = t.price ? t.price : l.book.opposite(t.side).best_price();
   Allowance found = allowance(s, l, t);
+  if (!found.reason && !stop_price && !(found.detail = above_cap(s, l, t)).empty()) found.reason = R::POSITION_LIMIT_EXCEEDED_;
   s.perpetuals.refusal = found.detail;
   return found.reason;
 }
@@ -125,7 +152,11 @@ inline Reason refuse_order(State& s, Listing& l, const NewOrder& o, const OrderT
   ids.push_back(o->order_id);
   trim(s, out, o->account_id, l.id());
   if (!o->leaves_qty) return false;
-  auto [reason, detail, reach] = allowance(s, l, {o->account_id, o->side, o->flags, o->leaves_qty, o->price});
+  // A stop does not need margin for the take-profit that its execution cancels.
+  const Order* twin = o->terms().stop_price && s.rules_version >= kRules11 ? s.twin_of(o) : nullptr;
+  Ticket ticket{o->account_id, o->side, o->flags, o->leaves_qty, o->price, twin ? twin->order_id : 0};
+  auto [reason, detail, reach] = allowance(s, l, ticket);
+  if (!reason && !above_cap(s, l, ticket).empty()) reason = R::POSITION_LIMIT_EXCEEDED_;
   int sign = sign_of(o->side);
   int64_t bound = price_through(l, sign, reach);
   if (!reason && !o->price) {

@@ -78,7 +78,10 @@ inline Int256 funding_due(const PositionEntry& p) {
 struct PoolWorth {
   Int256 balance, equity, gross, initial, maintenance, funding_owed;
   bool is_stale = false;
+  Int256 doubt;  // the value and the maintenance margin of the positions whose index is stale
 
+  // With less surplus than this, the owner is warned.
+  Int256 cushion() const { return floor_div(max(initial - maintenance, 0), 4); }
   Int256 surplus() const { return equity - maintenance; }
   // How far from its mark a position can close if the pool may lose `amount` in all.
   Int256 distance(const Int256& amount, int64_t mark) const {
@@ -99,7 +102,9 @@ struct PoolWorth {
     w.initial += initial_for(p, value);
     w.maintenance += maintenance_of(contract_of(p).terms, abs(value));
     w.funding_owed += max(-funding_due(p), 0);
-    w.is_stale |= !p.listing->supplied.until_ts_ns;
+    if (p.listing->supplied.until_ts_ns) continue;
+    w.is_stale = true;
+    w.doubt += abs(value) + maintenance_of(p);
   }
   return w;
 }

@@ -1,7 +1,7 @@
 // R18.6, R18.7: after a change, find the pools to liquidate and the orders without cover.
 //
 // Each position is indexed by its safe mark. While no position of a pool has passed its own, the pool
-// has its maintenance margin. So a new mark values only the pools that it may endanger.
+// has its maintenance margin and is due no warning. So a new mark values only the pools that it may affect.
 #pragma once
 
 #include "perpetuals/pools.hpp"
@@ -16,19 +16,20 @@ inline void request_slice(State& s) {
 }
 
 // The positions of a pool share its surplus by value. A short also needs more margin as it loses.
-inline int64_t safe_mark(const PositionEntry& p, const PoolWorth& w) {
+inline int64_t safe_mark(const PositionEntry& p, const PoolWorth& w, bool warns) {
   const Perpetual& c = contract_of(p);
-  Int256 surplus = w.surplus() - int{kPerpetualsMax};  // each position rounds its margin up
+  Int256 surplus = w.surplus() - (warns ? w.cushion() : 0) - int{2 * kPerpetualsMax};  // each position rounds its margin up
   if (surplus.negative()) return p.qty() > 0 ? kPriceMax + 1 : -1;
   Int256 distance = w.distance(surplus, c.mark);
   if (p.qty() > 0) return as_price(Int256(c.mark) - distance);
   Int256 highest = abs(marked_value(p)) + surplus;
   auto tier = std::find_if(c.terms.tiers.begin(), c.terms.tiers.end() - 1,
                            [&](const MarginTier& t) { return highest <= Int256(t.notional_cap); });
-  return as_price(floor_div(times(min(distance, kPriceMax), kWholeRate), kWholeRate + tier->maintenance_rate) + c.mark);
+  uint32_t rate = tier->maintenance_rate + (warns ? kWholeRate / 4 / p.leverage + 1 : 0);
+  return as_price(floor_div(times(min(distance, kPriceMax), kWholeRate), kWholeRate + rate) + c.mark);
 }
 
-inline void reindex(PositionEntry& p, const PoolWorth& w) {
+inline void reindex(PositionEntry& p, const PoolWorth& w, bool warns) {
   Perpetual& c = contract_of(p);
   int sign = p.qty() > 0 ? 1 : -1;
   RankKey rank;
@@ -36,7 +37,7 @@ inline void reindex(PositionEntry& p, const PoolWorth& w) {
   if (p.qty()) {
     Int256 entry = quotient(signed_by(sign, p.line->cost), abs(size_of(*p.listing, p.qty())));
     rank = {p.leverage, sign * as_price(entry), p.account_id};
-    if (!w.surplus().negative()) review = {-sign * safe_mark(p, w), p.account_id};
+    if (!w.surplus().negative()) review = {-sign * safe_mark(p, w, warns), p.account_id};
   }
   PerpetualSide &before = c.side(p.rank.entry > 0), &now = c.side(sign > 0);
   if (p.review.safe_mark) before.by_safe_mark.erase(p.review);
@@ -49,8 +50,13 @@ inline void reindex(PositionEntry& p, const PoolWorth& w) {
 // Notes and returns whether a pool is below its maintenance margin.
 [[gnu::noinline]] inline bool classify(State& s, const PoolId& pool) {
   PoolWorth w = worth_of(s, pool);
+  bool warns = s.rules_version >= kRules11 && !w.surplus().negative() && !s.perpetuals.warned.contains(pool);
+  if (warns && w.surplus() < w.cushion())
+    s.perpetuals.unwarned.insert(pool);
+  else
+    s.perpetuals.unwarned.erase(pool);
   for (auto& [id, p] : s.perpetuals.of(pool.account_id).positions)
-    if (p.pool() == pool) reindex(p, w);
+    if (p.pool() == pool) reindex(p, w, warns);
   auto entry = s.perpetuals.endangered.try_emplace(pool).first;
   Int256 deficit = max(-w.equity, 0);
   s.at(pool.wallet_id).perpetual->deficits += deficit - std::exchange(entry->second, deficit);
@@ -59,7 +65,12 @@ inline void reindex(PositionEntry& p, const PoolWorth& w) {
 }
 
 inline void start_round(State& s) {
-  if ((s.perpetuals.round.visits = s.perpetuals.endangered.size())) request_slice(s);
+  bool has_work = (s.perpetuals.round.visits = s.perpetuals.endangered.size()) || !s.perpetuals.unwarned.empty();
+  for (auto& [id, c] : s.perpetuals.contracts) {
+    c.backstop.carried = {};
+    has_work |= c.backstop.until_ns != 0;
+  }
+  if (has_work) request_slice(s);
 }
 
 // Has the wallets reviewed whose orders the mark has passed by more than the maintenance rate.
@@ -112,8 +123,12 @@ inline void cancel_uncovered(State& s, Emitter& out, const PoolId& wallet) {
 inline void review_pools(State& s, Emitter& out) {
   std::set<PoolId> touched = std::exchange(s.perpetuals.touched, {});
   bool has_endangered = false;
+  for (const PoolId& pool : touched)
+    if (s.perpetuals.warned.contains(pool))
+      if (PoolWorth w = worth_of(s, pool); w.surplus() >= times(w.cushion(), 2)) s.perpetuals.warned.erase(pool);
   for (const PoolId& pool : touched) has_endangered |= classify(s, pool);
   if (has_endangered) start_round(s);
+  if (!s.perpetuals.unwarned.empty()) request_slice(s);
   for (const PoolId& pool : touched)
     if (!pool.instrument_id) cancel_uncovered(s, out, pool);
 }

@@ -9,7 +9,7 @@ inline void show_contract(State& s, Out& rows, uint32_t instrument_id) {
   const Listing* l = s.listing(instrument_id);
   if (!l || !l->perpetual) return;
   const Contract& c = *l->perpetual;
-  put_row(rows, PerpetualView{c.terms, c.mark, c.index_price, l->supplied.until_ts_ns, funding_rate(c), c.last_funding_rate,
+  put_row(rows, PerpetualView{c.terms, c.mark, c.index_price, l->supplied.until_ts_ns, funding_rate(c, s.rules_version), c.last_funding_rate,
                               c.next_funding_ns, c.open_interest, s.balance(fund_of(*l), l->currency_id),
                               s.perpetuals.endangered.size()});
 }

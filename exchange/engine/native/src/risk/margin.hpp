@@ -3,6 +3,7 @@
 
 #include "risk/liquidation.hpp"
 #include "risk/runaway.hpp"
+#include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
@@ -180,6 +181,13 @@ inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
       end_margin_call(s, out, account_id, currency, MarginCallStatus::MET_);
       continue;
     }
+    if (Int256 doubt = stale_value(s, account_id, s.currency_id(currency))) {
+      Collateral worth = collateral(s, account_id, s.currency_id(currency));
+      if (worth.equity + doubt >= worth.maintenance(s.account(account_id)->limits)) {
+        set_deadline(s, account_id, currency, s.now_ns() + kRetryNs);
+        continue;
+      }
+    }
     if (s.rules_version >= kRules10)
       restore_margin(s, out, account_id, currency);
     else
@@ -193,15 +201,14 @@ inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
   }
 }
 
-// End of the trading day: marks every future to the closing price, which is the reference price by
-// then, and pays the difference, by account.
-inline void settle_variation(State& s, Emitter& out) {
+// Marks every future, or one, to its reference price, and pays the difference, by account.
+inline void settle_variation(State& s, Emitter& out, const Listing* only) {
   for (uint32_t account_id = 1; account_id <= s.accounts.size(); ++account_id) {
     for (Line* line : s.account(account_id)->lines()) {
       if (!line->qty) continue;
       Listing& l = *s.listing(line->instrument_id);
       int64_t closing = l.instrument.reference_price, mark = closing ? closing : l.mark();
-      if (!l.is_future() || !mark || l.perpetual) continue;
+      if (!l.is_future() || !mark || l.perpetual || l.guard.valuation.withheld_price || (only && only != &l)) continue;
       line->has_holding = true;
       Int256 amount = Int256(line->qty) * Int256(mark) * l.scale - line->cost;
       line->cost += amount;

@@ -4,6 +4,7 @@
 #include "control/admin.hpp"
 #include "orders/stops.hpp"
 #include "perpetuals/mark_price.hpp"
+#include "risk/price_guard.hpp"
 
 namespace lockstep {
 
@@ -106,6 +107,7 @@ inline void effect(State& s, Emitter& out, const SetMarks& c) {
       s.timers.insert({until_ns, TimerKind::MARK_EXPIRY, l.id()});
     }
     out.emit(l.supplied);
+    take_supplied(s, out, l);
     show_supplied(l);
     if (!l.perpetual || !s.runaway.guards.empty()) schedule_sweep(s);
     if (l.perpetual) perp::fix_funding(s, out, l);

@@ -70,13 +70,38 @@ inline void keep_quote(Listing& option) {
 }
 
 inline int64_t option_mark(const Listing& option, int64_t spot) {
-  int64_t price = option.supplied.mark.mark_price ? option.supplied.mark.mark_price : option_quote(option, spot);
+  int64_t given = option.supplied.mark.mark_price;
+  int64_t price = given ? given : held_by(option.guard.valuation, option_quote(option, spot));
   return spot == kNoSpot ? price : std::max(price, static_cast<int64_t>(intrinsic(option, spot)));
 }
 
 inline int64_t modelled_mark(const Listing& l) {
   if (l.perpetual) return l.perpetual->mark;
   return l.underlying ? option_mark(l, spot_of(l)) : l.supplied.mark.mark_price;
+}
+
+// The PriceSource of the valuation price, and when it last gave a price; 0 = unknown.
+[[gnu::cold]] inline std::pair<uint8_t, uint64_t> source_of(const Listing& l) {
+  using namespace PriceSource;
+  const ValuationChanged& v = l.guard.valuation;
+  int64_t price = l.quoted_mark(), index = l.supplied.mark.index_price;
+  if (!price) return {};
+  if (l.perpetual) return {index ? INDEX_ : LAPSED_, l.perpetual->sampled_ns};
+  if (l.supplied.mark.mark_price) return {SUPPLIED_, l.guard.supplied_ns};
+  if (l.guard.supplied_ns && v.low && v.low == v.high) return {LAPSED_, l.guard.supplied_ns};
+  uint64_t traded_ns = l.session.late.empty() ? 0 : l.session.late.back().minute * 60'000'000'000;
+  if (price != l.mark() && (price == v.low || price == v.high)) return {index ? INDEX_ : GUARD_, index ? l.guard.supplied_ns : traded_ns};
+  return {!l.session.has_traded && price == l.instrument.reference_price ? REFERENCE_ : MARKET_, traded_ns};
+}
+
+// R19.3: the worst price, on a tick, at which an incoming order trades; 0 = any.
+[[gnu::noinline]] inline int64_t protection_price(const Listing& l, int side) {
+  int64_t price = l.guard.valuation.protection_bp ? l.quoted_mark() : 0;
+  if (!price) return 0;
+  int64_t width = l.width_at(price), tick = l.instrument.tick_size;
+  i128 end = side == Side::BUY_ ? (price + std::min(width, kPriceMax - price)) / tick * tick
+                                : i128{(std::max<int64_t>(price - width, 1) - 1) / tick + 1} * tick;
+  return static_cast<int64_t>(on_tick_table(l.instrument, end, side));
 }
 
 }  // namespace lockstep

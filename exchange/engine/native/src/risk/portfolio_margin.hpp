@@ -10,10 +10,15 @@ namespace lockstep {
 inline constexpr int64_t kPortfolioInitialBp = 11'000;  // of the greatest loss
 inline constexpr size_t kScenarios = std::size(kScenarioFifths);
 
-inline bool has_scenario_prices(const Leg& leg) {
+// Lapsed prices admit no new risk, but their lapse must not cause a margin call.
+inline const std::vector<ScenarioPrice>& scenarios_of(const Listing& l, MarginLevel level = kMaintenance) {
+  return l.supplied.mark.scenarios.empty() && level == kMaintenance ? l.guard.scenarios : l.supplied.mark.scenarios;
+}
+
+inline bool has_scenario_prices(const Leg& leg, MarginLevel level) {
   const Listing& l = *leg.listing;
   if (!leg.mark || l.is_retired()) return false;
-  return !l.underlying || (!l.supplied.mark.scenarios.empty() && leg.spot > 0);
+  return !l.underlying || (!scenarios_of(l, level).empty() && leg.spot > 0);
 }
 
 inline i128 scenario_gain(const Leg& leg, size_t at, int64_t scan_bp) {
@@ -22,7 +27,7 @@ inline i128 scenario_gain(const Leg& leg, size_t at, int64_t scan_bp) {
     return floor_div(i128{price} * scan_bp * kScenarioFifths[at], i128{5 * kBasisPoints});
   };
   if (!l.underlying) return move_of(std::abs(leg.mark - l.instrument.price_offset));
-  return std::max<i128>(l.supplied.mark.scenarios[at].price, intrinsic(l, leg.spot + move_of(leg.spot))) - leg.mark;
+  return std::max<i128>(scenarios_of(l)[at].price, intrinsic(l, leg.spot + move_of(leg.spot))) - leg.mark;
 }
 
 // Long options are collateral here, so giving one away needs margin too.
@@ -40,7 +45,7 @@ inline std::optional<Int256> portfolio_margin(const std::vector<Leg>& legs, int6
   for (const Leg& leg : legs) {
     i128 low = leg.low(level), high = leg.high(level);
     if (!low && !high) continue;
-    if (!has_scenario_prices(leg)) return {};
+    if (!has_scenario_prices(leg, level)) return {};
     for (size_t at = 0; at < kScenarios; ++at) {
       i128 gain = scenario_gain(leg, at, scan_bp);
       losses[at] -= min(leg.at_price(low, gain), leg.at_price(high, gain));

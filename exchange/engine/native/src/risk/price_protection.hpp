@@ -19,10 +19,10 @@ inline int64_t collar_bp(const AccountLimits& l) {
 
 // R8.7, R8.11: `o` is a NewOrder or an Order.
 inline int64_t reach_start(Listing& l, int side) {
-  int64_t mark = l.anchor();
-  if (mark && l.phase != Phase::CONTINUOUS_) return mark;
   int64_t far = l.book.opposite(side).best_price();
-  return far ? far : mark;
+  if (far && l.phase == Phase::CONTINUOUS_) return far;
+  int64_t mark = l.anchor();
+  return mark ? mark : far;
 }
 // The price at which an order with this limit is judged: a sale executes there or better.
 inline int64_t judged_at(Listing& l, int side, int64_t price) {
@@ -34,11 +34,15 @@ inline int64_t beyond(int side, int64_t price, i128 bp) {
     return static_cast<int64_t>(std::min<i128>(price * (kBasisPoints + bp) / kBasisPoints, kPriceMax));
   return static_cast<int64_t>(std::max<i128>(-floor_div(price * (bp - kBasisPoints), kBasisPoints), 1));
 }
+// The less aggressive of two limits; 0 = none.
+inline int64_t tighter(int side, int64_t one, int64_t other) {
+  return side == Side::BUY_ && one && other ? std::min(one, other) : std::max(one, other);
+}
 // The worst price of the venue's own order that closes a position: from the mark, as a stub quote is
 // no market; 0 = there is no mark.
 inline int64_t reach_of_forced(const Listing& l, int side) {
   Band band = l.band();
-  if (band.bp && band.reference) return band.end(side);
+  if (band.bp && band.reference) return tighter(side, band.end(side), protection_price(l, side));
   int64_t mark = l.is_modelled ? l.quoted_mark() : l.anchor();
   if (!l.underlying) return mark ? beyond(side, mark, kMarketCollarBp) : 0;
   i128 reach = closing_range(l, mark);
@@ -89,10 +93,11 @@ inline Reach reach_at_release(const State& s, Listing& l, const Order& stop) {
 // passed it.
 inline bool reaches_too_far(const AccountLimits& limits, const Listing& l, int side, int64_t price,
                             int64_t stop_price) {
+  if (!collar_bp(limits)) return false;
   int64_t mark = l.anchor();
   bool is_later = !mark || (side == Side::BUY_ ? stop_price > mark : stop_price < mark);
   i128 collar = collar_bp(limits), anchor = stop_price && is_later ? stop_price : mark;
-  if (!collar || !anchor || !price) return false;
+  if (!anchor || !price) return false;
   if (side == Side::BUY_)
     return static_cast<i128>(price) * kBasisPoints > anchor * (kBasisPoints + collar);
   return static_cast<i128>(price) * kBasisPoints < anchor * (kBasisPoints - collar);

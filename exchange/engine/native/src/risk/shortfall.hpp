@@ -20,6 +20,9 @@ inline constexpr size_t kNamedMax = 3, kTextMax = 200;
   if (decimals) text.insert(text.size() - decimals, 1, '.');
   return units.negative() ? '-' + text : text;
 }
+inline std::string price_text(const Listing& l, int64_t price) {
+  return number_text(price - l.instrument.price_offset, l.instrument.price_decimals);
+}
 
 inline std::string cash_text(const Int256& amount) { return number_text(floor_div(amount, power_of_ten(10)), 8, 2); }
 

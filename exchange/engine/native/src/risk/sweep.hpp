@@ -15,7 +15,7 @@ inline void schedule_sweep(State& s) {
   s.timers.insert({s.sweep_ts_ns, TimerKind::MARGIN_SWEEP, 0});
 }
 
-// Supplied prices are stale, or in units that have changed: the engine's own mark returns.
+// Drops supplied prices that have lapsed, or whose units have changed.
 inline void expire_supplied(State& s, Emitter& out, Listing& l) {
   if (!l.supplied.until_ts_ns) return;
   s.drop_supplied(l);

@@ -214,7 +214,8 @@ class Stakes {
     if (l.underlying) return highest_mark(l) <= c.high;
     // Quotes move the mark no further than up to the bid or down to the ask.
     const Bbo& best = l.book.shown();
-    if (!l.is_modelled && c.holds(l.mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low)) return true;
+    bool is_held_inside = !l.is_guarded || (l.guard.valuation.low <= c.high && l.guard.valuation.high >= c.low);
+    if (!l.is_modelled && is_held_inside && c.holds(l.mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low)) return true;
     return c.holds(l.quoted_mark());
   }
 

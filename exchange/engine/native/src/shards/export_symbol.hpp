@@ -167,6 +167,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
       if (Order* o = s.orders.find(row.order_id); o->leaves_qty && o->instrument_id == l.id()) p.exits.push_back(row);
   p.used_ids = used_ids(s, l.id());
   if (s.rules_version >= kRules10) p.earlier_ids = earlier_ids(s, l, orders);
+  if (l.guard.valuation != ValuationChanged{l.id()}) p.valuations.push_back(l.guard.valuation);
   if (l.has_margin_terms()) p.margins.push_back(l.margin);
   if (l.matching.rules != MatchingRules{l.id()}) p.matching.push_back(l.matching.rules);
   for (auto& a : s.accounts)
@@ -228,6 +229,7 @@ inline Int256 backing(State& s, uint32_t account_id, const Worth& before, const 
   s.asset_links.reset();
   s.trades.finish(l.id());
   out.emit(InstrumentChanged{0, l.instrument});
+  restart_guard(s, out, l, 0);
   schedule_sweep(s);
 }
 

@@ -57,6 +57,8 @@ class Import {
     take_settings();
     take_terms();
     take_session();
+    for (const ValuationChanged& row : p.valuations) publish(s, out, l, own(row));
+    take_edition(s, out, l);
     take_accounts();
     retire_beyond(s, 0);
     for (const MovedOrder& row : p.orders) take_order(row);

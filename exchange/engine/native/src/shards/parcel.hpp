@@ -26,6 +26,7 @@ struct Parcel {
   std::vector<MatchingRules> matching;
   std::vector<PositionLimitAdjusted> position_limits;
   std::vector<PairRow> earlier_ids;
+  std::vector<ValuationChanged> valuations;  // from rules version 11 on, unless it is empty
 
   [[gnu::cold]] void pack(Out& out, uint32_t rules_version) {
     auto write = [&](const auto& rows) {
@@ -36,6 +37,7 @@ struct Parcel {
     };
     each(write);
     if (rules_version >= kRules10) each_newer(write);
+    if (!valuations.empty()) write(valuations);
     out.room(16);
     xxh3::digest_bytes(xxh3::hash128(out.data(), out.size()), out.at());
     out.skip(16);
@@ -63,7 +65,7 @@ struct Parcel {
       return true;
     };
     auto read_newer = [&](auto& rows) { return !in.left() || (rules_version >= kRules10 && read(rows)); };
-    return each(read) && each_newer(read_newer) && head.size() == 1;
+    return each(read) && each_newer(read_newer) && (!in.left() || (rules_version >= kRules11 && read(valuations))) && head.size() == 1;
   }
 
  private:

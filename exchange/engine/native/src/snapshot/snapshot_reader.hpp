@@ -185,6 +185,12 @@ class SnapshotReader {
       section<PairRow>([&](const PairRow& r) { s.earlier_ids.add(&order(r.key), r.value); });
       section<PairRow>([&](const PairRow& r) { s.retired.former_keys_before = r.value; });
     }
+    if (s.rules_version >= kRules11)
+      section<PriceGuard>([&](const PriceGuard& r) {
+        if (!r.scenarios.empty() && r.scenarios.size() != std::size(kScenarioFifths)) throw BadSnapshot("an option has invalid scenarios");
+        listing(r.valuation.instrument_id).guard = r;
+        s.stale_count += r.valuation.is_stale;
+      });
     s.link_options();
     s.halts_touched.clear();
     index_open_orders();
@@ -435,6 +441,14 @@ class SnapshotReader {
       if (r.instrument_id) contract(r.instrument_id);
       s.perpetuals.add({r.account_id, r.wallet_id, r.instrument_id}, r.balance);
     });
+    if (s.rules_version >= kRules11) {
+      section<Backstop>([&](const Backstop& r) { known(listing(r.instrument_id).perpetual, "perpetual").backstop = r; });
+      section<WarnedRow>([&](const WarnedRow& r) {
+        known(s.account(r.account_id), "account");
+        contract(r.wallet_id);
+        s.perpetuals.warned[{r.account_id, r.wallet_id, r.instrument_id}] = r.again_ns;
+      });
+    }
     section<LiquidationRound>([&](const LiquidationRound& r) { s.perpetuals.round = r; });
     s.perpetuals.touched.clear();
     for (const PoolId& pool : s.perpetuals.pools()) perp::classify(s, pool);

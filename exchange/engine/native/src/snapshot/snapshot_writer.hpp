@@ -88,6 +88,12 @@ class SnapshotWriter {
       if (s_.retired.former_keys_before) row(PairRow{0, s_.retired.former_keys_before});
       end();
     }
+    if (s_.rules_version >= kRules11) {
+      begin();
+      for (auto& l : s_.listings)
+        if (l->guard != PriceGuard{{l->id()}}) row(l->guard);
+      end();
+    }
   }
 
  private:
@@ -485,6 +491,14 @@ class SnapshotWriter {
     for (auto& a : books.accounts)
       for (auto& [pool, amount] : a.balances) row(PoolRow{pool.account_id, pool.wallet_id, pool.instrument_id, amount});
     end();
+    if (s_.rules_version >= kRules11) {
+      begin();
+      for (auto& [id, contract] : books.contracts) row(contract.backstop);
+      end();
+      begin();
+      for (auto& [pool, again_ns] : books.warned) row(WarnedRow{pool.account_id, pool.wallet_id, pool.instrument_id, again_ns});
+      end();
+    }
     begin();
     if (!books.contracts.empty()) row(books.round);
     end();

@@ -1,0 +1,78 @@
+// R19.3, R19.4: check and limit an order against the valuation price.
+#pragma once
+
+#include "orders/stale_orders.hpp"
+#include "risk/price_protection.hpp"
+#include "risk/shortfall.hpp"
+#include "risk/stale_positions.hpp"
+
+namespace lockstep {
+
+// An order with the open quantity and limit that it would have, and what it has open now.
+struct Offer {
+  uint32_t account_id;
+  int side, ord_type, time_in_force, flags;
+  int64_t qty, price, former_qty;
+};
+template <class AnyOrder>
+Offer offer_of(const AnyOrder& o, int64_t qty, int64_t price, int64_t former_qty = 0) {
+  return {o.account_id, o.side, o.ord_type, o.time_in_force, o.flags, qty, price, former_qty};
+}
+
+inline int64_t first_price(State& s, Listing& l, const Offer& o) {
+  if (l.phase != Phase::CONTINUOUS_ || o.time_in_force == TimeInForce::AT_THE_CLOSE_) return 0;
+  return price_taken(s, l, o.side, o.price, o.qty);
+}
+
+inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
+  return l.guard.valuation.is_stale && !(o.flags & OrderFlag::REDUCE_ONLY_) && s.margin_accounts.contains(o.account_id) &&
+         o.qty > closable(s, o.account_id, l, o.side);
+}
+
+// A far quote shows a real move. On margin it could also give away the venue's money.
+[[gnu::cold]] inline bool can_afford(State& s, const Listing& l, const Offer& o) {
+  if (!s.margin_accounts.contains(o.account_id)) return true;
+  AccountEntry& a = *s.account(o.account_id);
+  const Line* line = a.find(l.id());
+  i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
+  Int256 loss = Int256(others + o.qty) * std::abs(o.price - l.quoted_mark()) * l.scale;
+  return in_root(s, loss, l.currency_id) <= collateral(s, o.account_id, l.currency_id).spare(a.limits);
+}
+
+[[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem, int side = 0) {
+  static constexpr const char* sources[] = {"", "reference price", "trades and quotes", "supplied mark", "index price",
+                                            "lapsed supplied mark", "guard price"};  // by PriceSource
+  if (side) problem += (side == Side::BUY_ ? " buy above " : " sale below ") + price_text(l, protection_price(l, side));
+  s.perpetuals.refusal = problem + "; the valuation price is " + price_text(l, l.quoted_mark()) + ", from the " + sources[source_of(l).first];
+  return reason;
+}
+
+// For a new or replaced order that does not wait.
+[[gnu::noinline]] inline Reason refuse_by_price(State& s, Listing& l, const Offer& o) {
+  if (opens_on_stale_price(s, l, o))
+    return price_refusal(s, l, R::STALE_PRICE_, "a margin account can only reduce its position until there is a current price");
+  int64_t bound = protection_price(l, o.side);
+  if (!bound || (o.price && is_in_reach(o.side, bound, o.price)) || o.flags & OrderFlag::DARK_BOOK_ || o.ord_type == OrdType::PEGGED_)
+    return 0;
+  if (int64_t taken = first_price(s, l, o))
+    return is_in_reach(o.side, bound, taken) ? 0 : price_refusal(s, l, R::PRICE_OUT_OF_BAND_, "price protection allows no", o.side);
+  if (!o.price || can_afford(s, l, o)) return 0;
+  return price_refusal(s, l, R::PRICE_OUT_OF_BAND_, "the account's margin does not cover the loss of this", o.side);
+}
+
+// Limits an incoming order to its protection price; false = it is canceled.
+inline bool protect_incoming(State& s, Emitter& out, Listing& l, Order* o) {
+  Offer offer = offer_of(*o, o->leaves_qty, o->price);
+  if (opens_on_stale_price(s, l, offer)) return cancel(s, out, o, CancelReason::STALE_PRICE_), false;
+  int64_t bound = protection_price(l, o->side);
+  if (!bound || o->in_dark_book()) return true;
+  if (!o->price || o->ord_type == OrdType::PEGGED_) {
+    s.extras_of(o).cap_price = tighter(o->side, o->cap_price(), bound);
+  } else if (!is_in_reach(o->side, bound, o->price) && (o->terms().stop_price || o->is_exit() || first_price(s, l, offer))) {
+    s.set_price(o, bound);
+    out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
+  }
+  return true;
+}
+
+}  // namespace lockstep

@@ -1,0 +1,40 @@
+// R18.11: warn the owners of pools that are near their maintenance margin.
+#pragma once
+
+#include "perpetuals/review.hpp"
+
+namespace lockstep::perp {
+
+// Sends one slice of warnings; returns whether there were any.
+inline bool warn_some(State& s, Emitter& out) {
+  PerpetualBooks& books = s.perpetuals;
+  uint64_t again_ns = later(s.now_ns(), kWarningRepeatNs);
+  uint32_t count = 0;
+  for (; count < kSliceWarnings && !books.unwarned.empty(); ++count) {
+    PoolId pool = *books.unwarned.begin();
+    books.warned[pool] = again_ns;
+    classify(s, pool);
+    if (Timer timer{again_ns, TimerKind::MARGIN_WARNING, pool.account_id}; again_ns > s.now_ns()) {
+      s.timers.erase(timer);
+      s.timers.insert(timer);
+    }
+    std::pair<Int256, uint32_t> largest;
+    for (auto& [id, p] : books.of(pool.account_id).positions)
+      if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), id};
+    PoolWorth w = worth_of(s, pool);
+    out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency});
+  }
+  return count > 0;
+}
+
+// Timer MARGIN_WARNING: an account's pools can be warned again.
+[[gnu::cold]] inline void warning_is_due(State& s, uint32_t account_id) {
+  auto& warned = s.perpetuals.warned;
+  for (auto at = warned.lower_bound({account_id, 0}); at != warned.end() && at->first.account_id == account_id;) {
+    bool is_due = at->second <= s.now_ns();
+    if (is_due) s.perpetuals.touched.insert(at->first);
+    at = is_due ? warned.erase(at) : std::next(at);
+  }
+}
+
+}  // namespace lockstep::perp

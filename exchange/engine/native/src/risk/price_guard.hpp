@@ -1,0 +1,154 @@
+// R19.2, R19.4: move the guard price, which follows a real move but no single trade.
+#pragma once
+
+#include "control/scope.hpp"
+#include "risk/sweep.hpp"
+
+namespace lockstep {
+
+// Keeps and reports a valuation, if it is new.
+[[gnu::noinline]] inline void publish(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
+  if (v == l.guard.valuation) return;
+  s.stale_count += v.is_stale - l.guard.valuation.is_stale;
+  out.emit(l.guard.valuation = v);
+  l.derive_flags();
+  s.stakes.mark_may_move(l);
+  s.note_quotes(l);
+  schedule_sweep(s);
+}
+
+inline int64_t within_of(int64_t price, int64_t center, int64_t distance) {
+  return center + std::clamp(price - center, -distance, distance);
+}
+
+// The valuation at one price, until the market confirms another.
+inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
+  ValuationChanged v = l.guard.valuation;
+  v.price = v.low = v.high = price;
+  v.is_stale = is_stale;
+  return v;
+}
+
+// The valuation with a range of one step around a trustworthy guard price; 0 = none.
+[[gnu::noinline]] inline ValuationChanged centered(const Listing& l, int64_t price) {
+  ValuationChanged v = pinned(l, price, false);
+  if (!price) return v;
+  int64_t step = std::max(l.width_at(price) / kGuardSteps, tick_at(l.instrument, price));
+  v.low = within_of(1, price, step);
+  v.high = within_of(kPriceMax, price, step);
+  return v;
+}
+
+// Brings the range to a trustworthy price. Without price protection, the guard ends.
+inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
+  const ValuationChanged& v = l.guard.valuation;
+  if (!(v.protection_bp && v.low < price && price < v.high)) publish(s, out, l, centered(l, v.protection_bp ? price : 0));
+}
+
+// Starts again from an operator's price, or from one in new units.
+[[gnu::cold]] inline void restart_guard(State& s, Emitter& out, Listing& l, int64_t price) {
+  l.guard.strays = 0;
+  l.guard.scenarios.clear();
+  s.stakes.prices_change(l);
+  ValuationChanged v = centered(l, l.guard.valuation.protection_bp ? price : 0);
+  v.withheld_price = 0;
+  publish(s, out, l, l.perpetual || l.is_retired() ? ValuationChanged{l.id()} : v);
+}
+
+inline bool is_quoted(Listing& l) {
+  int64_t bid = l.book.bids.best_price(), ask = l.book.asks.best_price();
+  return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.width_at(bid);
+}
+
+// A current index price decides, but a future has a basis.
+inline int64_t near_index(const Listing& l, int64_t price) {
+  int64_t index = l.supplied.mark.index_price;
+  if (!index || l.underlying) return price;
+  return within_of(price, index, l.is_future() && price ? l.width_at(index) : 0);
+}
+
+// Prices were supplied or removed.
+inline void take_supplied(State& s, Emitter& out, Listing& l) {
+  if (l.perpetual || s.rules_version < kRules11) return;
+  l.guard.supplied_ns = s.now_ns();
+  l.guard.scenarios.clear();
+  l.derive_flags();
+  int64_t mark = l.supplied.mark.mark_price;
+  follow_price(s, out, l, mark ? mark : near_index(l, l.guard.valuation.price));
+}
+
+// Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own.
+[[gnu::cold]] inline void lapse_supplied(State& s, Emitter& out, Listing& l) {
+  SuppliedMark last = l.supplied.mark;
+  expire_supplied(s, out, l);
+  if (l.perpetual || s.rules_version < kRules11) return;
+  l.guard.strays = 0;
+  l.guard.scenarios = last.scenarios;
+  s.note_quotes(l);
+  if (last.mark_price) publish(s, out, l, pinned(l, last.mark_price, l.phase == Phase::CONTINUOUS_ && !is_quoted(l)));
+}
+
+// Timer GUARD_REVIEW: takes one step towards repeated trades or tight quotes.
+[[gnu::cold]] inline void review_guard(State& s, Emitter& out, Listing& l) {
+  const ValuationChanged& v = l.guard.valuation;
+  bool has_traded = l.guard.strays > (v.price ? 1 : 0) && !v.is_stale, is_open = l.phase == Phase::CONTINUOUS_;
+  l.guard.review_ns = 0;
+  l.guard.strays = l.guard.strays > 0;
+  if (!l.is_guarded || l.supplied.mark.mark_price) return;
+  int64_t target = has_traded && l.mark() ? l.mark() : v.price;
+  int64_t bid = is_open ? l.book.bids.best_price() : 0, ask = is_open ? l.book.asks.best_price() : 0;
+  if (is_quoted(l))
+    target = std::clamp(target, bid, ask);
+  else if (has_traded)  // a lone quote can only contradict the trades
+    target = std::max(std::min(bid, v.price), std::min(target, std::max(ask ? ask : target, v.price)));
+  else
+    return;
+  target = near_index(l, target);
+  if (target <= v.low || target >= v.high) publish(s, out, l, centered(l, held_by(centered(l, v.price), target)));
+}
+
+using Protection = std::pair<uint32_t, uint8_t>;  // basis points, and whether an operator set them
+inline Protection protection_of(const Listing& l) { return {l.guard.valuation.protection_bp, l.guard.valuation.is_explicit}; }
+
+[[gnu::cold]] inline Protection default_protection(const State& s) {
+  auto record = s.records.find(kPolicies, kEditionKey);
+  bool protects = record && s.rules_version >= kRules11 && std::ranges::count(kProtectingEditions, record->value);
+  return {protects ? kProtectionBp : 0, 0};
+}
+
+[[gnu::cold]] inline void set_protection(State& s, Emitter& out, Listing& l, Protection setting) {
+  if (setting == protection_of(l)) return;
+  ValuationChanged &own = l.guard.valuation, former = own;
+  std::tie(own.protection_bp, own.is_explicit) = setting;  // the range follows from the new width
+  if (!own.is_stale) own = centered(l, !own.protection_bp ? 0 : own.price ? own.price : l.quoted_mark());
+  publish(s, out, l, std::exchange(own, former));
+}
+
+// Gives an instrument the edition's price protection, unless it has its own.
+inline void take_edition(State& s, Emitter& out, Listing& l) {
+  if (!l.is_retired() && !l.perpetual && !l.guard.valuation.is_explicit) set_protection(s, out, l, default_protection(s));
+}
+
+// The edition or the rules version has changed.
+[[gnu::cold]] inline void follow_edition(State& s, Emitter& out) {
+  for (auto& l : s.listings) take_edition(s, out, *l);
+}
+
+inline Protection protection_of(const State& s, const SetPriceProtection& c) {
+  return c.is_explicit ? Protection{c.protection_bp, 1} : default_protection(s);
+}
+
+inline Verdict judge(State& s, const SetPriceProtection& c) {
+  Verdict v = refuse_listing(s, c.instrument_id);
+  if (v.reason) return v;
+  const Listing& l = s.at(c.instrument_id);
+  if (l.perpetual) return refuse(R::INVALID_FIELD_, "a perpetual is protected by the price_band of its terms");
+  if (c.protection_bp > kProtectionMaxBp) return refuse(R::INVALID_FIELD_, "protection_bp");
+  return protection_of(s, c) == protection_of(l) ? refuse(R::NO_CHANGE_) : v;
+}
+
+inline void effect(State& s, Emitter& out, const SetPriceProtection& c) {
+  set_protection(s, out, s.at(c.instrument_id), protection_of(s, c));
+}
+
+}  // namespace lockstep

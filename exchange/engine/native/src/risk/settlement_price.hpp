@@ -1,0 +1,59 @@
+// R19.5: the price at which a dated future is settled, and whether it can be trusted.
+#pragma once
+
+#include "auctions/call_end.hpp"
+#include "risk/price_guard.hpp"
+
+namespace lockstep {
+
+// A price; unless `doubted_by` is 0, it is stale or too far from that one to be paid.
+struct Settlement {
+  int64_t price, doubted_by = 0;
+};
+
+[[gnu::hot, gnu::noinline]] inline Int256 open_interest_of(State& s, const Listing& l) {
+  Int256 interest;
+  for (auto& a : s.accounts)
+    if (Line* line = a->find(l.id()); line && line->qty > 0) interest += line->qty;
+  return interest;
+}
+
+[[gnu::cold]] inline Settlement settlement_of(State& s, const Listing& l) {
+  const ValuationChanged& v = l.guard.valuation;
+  int64_t price = final_price(l), index = l.supplied.mark.index_price;
+  if (s.rules_version < kRules11 || l.guard.is_stated) return {price};
+  if (l.supplied.mark.mark_price) return {l.supplied.mark.mark_price};
+  int64_t anchor = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
+  auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
+  if (price == held_by(v, price) && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
+  Int256 interest = open_interest_of(s, l), volume;
+  for (auto& row : l.session.late) volume += Int256(row.qty);
+  bool is_thin = times(volume, kThinVolume) < interest;
+  if (is_thin || !l.session.auction_close) price = held_by(v, price);
+  bool is_doubted = v.is_stale || (is_far() && (index || v.price || is_thin));
+  return {price, interest && is_doubted ? anchor : 0};
+}
+
+inline int64_t close_future(State& s, Emitter& out, Listing& l) {
+  auto [price, doubted_by] = settlement_of(s, l);
+  l.guard.is_stated = 0;
+  ValuationChanged v = doubted_by && !l.guard.valuation.price ? pinned(l, doubted_by, true) : l.guard.valuation;
+  v.withheld_price = doubted_by ? price : 0;
+  publish(s, out, l, v);
+  if (doubted_by) return 0;
+  follow_price(s, out, l, price);
+  return price;
+}
+
+// Ends an instrument's day; returns its next reference price, or 0 to keep the present one.
+inline int64_t close_valuation(State& s, Emitter& out, Listing& l) {
+  int64_t price = closing_price(l).first;
+  if (s.rules_version < kRules11 || l.perpetual || l.is_retired()) return price;
+  if (l.is_future()) return close_future(s, out, l);
+  // An instrument that seldom trades would otherwise never catch up with its market.
+  if (const ValuationChanged& v = l.guard.valuation; v.price && !v.is_stale && !l.supplied.until_ts_ns)
+    follow_price(s, out, l, within_of(price, v.price, l.session.has_traded ? l.width_at(v.price) / 2 : 0));
+  return price;
+}
+
+}  // namespace lockstep

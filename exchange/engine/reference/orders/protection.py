@@ -1,0 +1,115 @@
+"""R19.3, R19.4: check and limit an order against the valuation price."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.engine.reference.book.availability import is_in_reach, price_taken
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.stale_orders import closable
+from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
+from exchange.engine.reference.risk.price_protection import tighter
+from exchange.engine.reference.risk.shortfall import price_text
+from exchange.engine.reference.risk.stale_positions import in_root
+from exchange.engine.reference.state import Listing, State
+from exchange.model.command import NewOrder
+from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
+from exchange.model.event import Restated
+from exchange.model.market.dark import is_dark
+from exchange.model.reject import RejectReason as R
+
+_SOURCES = (
+    *("", "reference price", "trades and quotes", "supplied mark", "index price"),
+    *("lapsed supplied mark", "guard price"),
+)
+"""By `PriceSource`."""
+
+
+class Offer(NamedTuple):
+    """The open quantity and limit of an order as it would be, and what it has open now."""
+
+    qty: int
+    price: int
+    former_qty: int = 0
+
+
+def refuse_by_price(state: State, listing: Listing, order: NewOrder | Order, offer: Offer) -> int:
+    """The reason why a new or replaced order that does not wait is refused, or 0."""
+    if _opens_on_stale_price(state, listing, order, offer.qty):
+        problem = "a margin account can only reduce its position until there is a current price"
+        return _refusal(state, listing, R.STALE_PRICE, problem)
+    bound = protection_price(listing, order.side)
+    is_near = offer.price and is_in_reach(order.side, bound, offer.price)
+    if not bound or is_near or not _is_lit_limit_or_market(order):
+        return 0
+    what = f"{'buy above' if order.side == Side.BUY else 'sale below'} {price_text(listing, bound)}"
+    if taken := _first_price(state, listing, order, offer):
+        if not is_in_reach(order.side, bound, taken):
+            return _refusal(
+                state, listing, R.PRICE_OUT_OF_BAND, f"price protection allows no {what}"
+            )
+    elif offer.price and not _can_afford(state, listing, order, offer):
+        problem = f"the account's margin does not cover the loss of this {what}"
+        return _refusal(state, listing, R.PRICE_OUT_OF_BAND, problem)
+    return 0
+
+
+def protect_incoming(state: State, out: Emitter, listing: Listing, order: Order) -> bool:
+    """Limit an incoming order to its protection price; False = it is canceled."""
+    if _opens_on_stale_price(state, listing, order, order.leaves_qty):
+        cancel(state, out, order, CancelReason.STALE_PRICE)
+        return False
+    bound = protection_price(listing, order.side)
+    if not bound or is_dark(order.flags):
+        return True
+    if not order.price or order.ord_type == OrdType.PEGGED:
+        order.cap_price = tighter(order.side, order.cap_price, bound)
+    elif not is_in_reach(order.side, bound, order.price) and (
+        order.terms.stop_price
+        or order.terms.parent_cl_ord_id
+        or _first_price(state, listing, order, Offer(order.leaves_qty, order.price))
+    ):
+        order.price = bound
+        state.reserve(order)
+        out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))
+    return True
+
+
+def _is_lit_limit_or_market(order: NewOrder | Order) -> bool:
+    return not is_dark(order.flags) and order.ord_type != OrdType.PEGGED
+
+
+def _first_price(state: State, listing: Listing, order: NewOrder | Order, offer: Offer) -> int:
+    if listing.phase != Phase.CONTINUOUS or order.time_in_force == TimeInForce.AT_THE_CLOSE:
+        return 0
+    return price_taken(state, listing, order.side, offer.price, offer.qty)
+
+
+def _opens_on_stale_price(
+    state: State, listing: Listing, order: NewOrder | Order, qty: int
+) -> bool:
+    if not listing.guard.valuation.is_stale or order.flags & OrderFlag.REDUCE_ONLY:
+        return False
+    is_margin = order.account_id in state.risk.margin_accounts
+    return is_margin and qty > closable(state, order.account_id, listing, order.side)
+
+
+def _can_afford(state: State, listing: Listing, order: NewOrder | Order, offer: Offer) -> bool:
+    """A far quote shows a real move. On margin it could also give away the venue's money."""
+    if order.account_id not in state.risk.margin_accounts:
+        return True
+    exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
+    others = (exposure.buy_qty if order.side == Side.BUY else exposure.sell_qty) - offer.former_qty
+    loss = abs(offer.price - quoted_mark(listing)) * (offer.qty + others) * listing.scale
+    currency, limits = listing.instrument.currency, state.risk.account_limits[order.account_id]
+    spare = collateral(state, order.account_id, currency).spare(limits)
+    return in_root(state, loss, currency) <= spare
+
+
+def _refusal(state: State, listing: Listing, reason: R, problem: str) -> int:
+    price, source = price_text(listing, quoted_mark(listing)), _SOURCES[source_of(listing)[0]]
+    state.perpetuals.refusal = f"{problem}; the valuation price is {price}, from the {source}"
+    return reason

@@ -1,0 +1,178 @@
+"""R19.2, R19.4: move the guard price, which follows a real move but no single trade."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.scope import refuse_listing
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.marks import mark_of, quoted_mark, width_at
+from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.state import Listing, State
+from exchange.model.enums import Phase
+from exchange.model.money.valuation import (
+    GUARD_STEPS,
+    PROTECTION_BP,
+    PROTECTION_MAX_BP,
+    SetPriceProtection,
+    ValuationChanged,
+)
+from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import POLICIES
+from exchange.model.units import PRICE_MAX
+from exchange.model.venue.editions import PROTECTING_EDITIONS
+from exchange.model.venue.venue_settings import EDITION
+from exchange.model.versions.rules_version import RULES_11
+
+
+def publish(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
+    """Keep and report a valuation, if it is new."""
+    if valuation != listing.guard.valuation:
+        listing.guard.valuation = valuation
+        out.emit(valuation)
+        state.note_quotes(listing)
+        schedule_sweep(state)
+
+
+def centered(listing: Listing, price: int) -> ValuationChanged:
+    """The valuation with a range of one step around a trustworthy guard price; 0 = none."""
+    step = max(width_at(listing, price) // GUARD_STEPS, listing.instrument.tick_at(price))
+    low, high = (max(price - step, 1), min(price + step, PRICE_MAX)) if price else (0, 0)
+    return replace(listing.guard.valuation, price=price, low=low, high=high, is_stale=0)
+
+
+def pinned(listing: Listing, price: int, *, is_stale: bool) -> ValuationChanged:
+    """The valuation at one price, until the market confirms another."""
+    valuation = listing.guard.valuation
+    return replace(valuation, price=price, low=price, high=price, is_stale=int(is_stale))
+
+
+def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
+    """Bring the range to a trustworthy price. Without price protection, the guard ends."""
+    valuation = listing.guard.valuation
+    if not (valuation.protection_bp and valuation.low < price < valuation.high):
+        publish(state, out, listing, centered(listing, price if valuation.protection_bp else 0))
+
+
+def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> None:
+    """Start again from an operator's price, or from one in new units."""
+    guard = listing.guard
+    guard.strays, guard.scenarios = 0, ()
+    valuation = centered(listing, price if guard.valuation.protection_bp else 0)
+    if listing.perpetual or not listing.is_active:
+        valuation = ValuationChanged(valuation.instrument_id)
+    publish(state, out, listing, replace(valuation, withheld_price=0))
+
+
+def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
+    """Prices were supplied or removed."""
+    if listing.perpetual or state.rules_version < RULES_11:
+        return
+    guard = listing.guard
+    guard.supplied_ns, guard.scenarios = state.now_ns, ()
+    price = listing.supplied.mark.mark_price or _near_index(listing, guard.valuation.price)
+    follow_price(state, out, listing, price)
+
+
+def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
+    """Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own."""
+    listing = state.listings[instrument_id]
+    last = listing.supplied.mark
+    expire_supplied(state, out, instrument_id)
+    if listing.perpetual or state.rules_version < RULES_11:
+        return
+    listing.guard.strays, listing.guard.scenarios = 0, last.scenarios
+    state.note_quotes(listing)
+    if last.mark_price:
+        is_stale = listing.phase == Phase.CONTINUOUS and not _is_quoted(listing)
+        publish(state, out, listing, pinned(listing, last.mark_price, is_stale=is_stale))
+
+
+def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
+    """Timer GUARD_REVIEW: take one step towards repeated trades or tight quotes."""
+    listing = state.listings[instrument_id]
+    guard, valuation = listing.guard, listing.guard.valuation
+    has_traded = guard.strays > bool(valuation.price) and not valuation.is_stale
+    guard.review_ns, guard.strays = 0, min(guard.strays, 1)
+    if not listing.is_guarded or listing.supplied.mark.mark_price:
+        return
+    target = (has_traded and mark_of(listing)) or valuation.price
+    bid, _, ask, _ = listing.book.bbo() if listing.phase == Phase.CONTINUOUS else (0, 0, 0, 0)
+    if _is_quoted(listing):
+        target = max(bid, min(target, ask))
+    elif has_traded:  # a lone quote can only contradict the trades
+        target = max(min(bid, valuation.price), min(target, max(ask or target, valuation.price)))
+    else:
+        return
+    target = _near_index(listing, target)
+    if not valuation.low < target < valuation.high:
+        price = centered(listing, valuation.price).held(target)
+        publish(state, out, listing, centered(listing, price))
+
+
+def _is_quoted(listing: Listing) -> bool:
+    bid, _, ask, _ = listing.book.bbo()
+    return listing.phase == Phase.CONTINUOUS and 0 < bid < ask <= bid + width_at(listing, bid)
+
+
+def _near_index(listing: Listing, price: int) -> int:
+    """A current index price decides, but a future has a basis."""
+    index = listing.supplied.mark.index_price
+    if not index or listing.underlying:
+        return price
+    width = width_at(listing, index) if listing.is_future and price else 0
+    return max(index - width, min(price, index + width))
+
+
+def take_edition(state: State, out: Emitter, listing: Listing) -> None:
+    """Give an instrument the edition's price protection, unless it has its own."""
+    if listing.is_active and not (listing.perpetual or listing.guard.valuation.is_explicit):
+        _protect(state, out, listing, (_default_bp(state), 0))
+
+
+def follow_edition(state: State, out: Emitter) -> None:
+    """The edition or the rules version has changed."""
+    for listing in state.listings.values():
+        take_edition(state, out, listing)
+
+
+def _default_bp(state: State) -> int:
+    key = (POLICIES, EDITION)
+    record = state.records.get(key) if state.rules_version >= RULES_11 else None
+    return PROTECTION_BP if record and record.value in PROTECTING_EDITIONS else 0
+
+
+def _protect(state: State, out: Emitter, listing: Listing, setting: tuple[int, int]) -> None:
+    former, (bp, is_explicit) = listing.guard.valuation, setting
+    if setting == (former.protection_bp, former.is_explicit):
+        return
+    valuation = replace(former, protection_bp=bp, is_explicit=is_explicit)
+    if not former.is_stale:
+        listing.guard.valuation = valuation  # the range follows from the new width
+        valuation = centered(listing, bp and (former.price or quoted_mark(listing)))
+        listing.guard.valuation = former
+    publish(state, out, listing, valuation)
+
+
+def _setting(state: State, command: SetPriceProtection) -> tuple[int, int]:
+    return (command.protection_bp, 1) if command.is_explicit else (_default_bp(state), 0)
+
+
+def _judge(state: State, command: SetPriceProtection) -> Verdict:
+    if (verdict := refuse_listing(state, command.instrument_id)).reason:
+        return verdict
+    listing = state.listings[command.instrument_id]
+    if listing.perpetual:
+        return refuse(R.INVALID_FIELD, "a perpetual is protected by the price_band of its terms")
+    if command.protection_bp > PROTECTION_MAX_BP:
+        return refuse(R.INVALID_FIELD, "protection_bp")
+    present = (listing.guard.valuation.protection_bp, listing.guard.valuation.is_explicit)
+    return refuse(R.NO_CHANGE) if _setting(state, command) == present else verdict
+
+
+def _set(state: State, out: Emitter, command: SetPriceProtection) -> None:
+    _protect(state, out, state.listings[command.instrument_id], _setting(state, command))
+
+
+GUARD_RULES: dict[type, AdminRule] = {SetPriceProtection: AdminRule(_judge, _set)}

@@ -1,0 +1,68 @@
+"""R19.5: the price at which a dated future is settled, and whether it can be trusted."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from exchange.engine.reference.auctions.call_end import closing_price, final_price
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.marks import width_at
+from exchange.engine.reference.risk.price_guard import follow_price, pinned, publish
+from exchange.engine.reference.state import Listing, State
+from exchange.model.money.valuation import THIN_VOLUME
+from exchange.model.versions.rules_version import RULES_11
+
+
+class Settlement(NamedTuple):
+    """A price; unless `doubted_by` is 0, it is stale or too far from that one to be paid."""
+
+    price: int
+    doubted_by: int = 0
+
+
+def settlement_of(state: State, listing: Listing) -> Settlement:
+    """The settlement of a dated future as of now."""
+    instrument, valuation, price = listing.instrument, listing.guard.valuation, final_price(listing)
+    if state.rules_version < RULES_11 or listing.guard.is_stated:
+        return Settlement(price)
+    if listing.supplied.mark.mark_price:
+        return Settlement(listing.supplied.mark.mark_price)
+    interest = sum(max(x.get(instrument.instrument_id, 0), 0) for x in state.positions.values())
+    is_thin = sum(row.qty for row in listing.session.late) * THIN_VOLUME < interest
+    if is_thin or not listing.session.auction_close:
+        price = valuation.held(price)
+    index = listing.supplied.mark.index_price
+    lapsed = valuation.price if valuation.low == valuation.high else 0
+    anchor = index or lapsed or instrument.reference_price
+    is_far = abs(price - anchor) > width_at(listing, anchor)
+    is_doubted = valuation.is_stale or (is_far and (index or valuation.price or is_thin))
+    return Settlement(price, anchor if interest and is_doubted else 0)
+
+
+def close_valuation(state: State, out: Emitter, listing: Listing) -> int:
+    """End an instrument's day; returns its next reference price, or 0 to keep the present one."""
+    price, valuation = closing_price(listing)[0], listing.guard.valuation
+    if state.rules_version < RULES_11 or listing.perpetual or not listing.is_active:
+        return price
+    if listing.is_future:
+        return _close_future(state, out, listing)
+    if valuation.price and not (valuation.is_stale or listing.supplied.until_ts_ns):
+        # An instrument that seldom trades would otherwise never catch up with its market.
+        most = width_at(listing, valuation.price) // 2 * listing.session.has_traded
+        target = max(valuation.price - most, min(price, valuation.price + most))
+        follow_price(state, out, listing, target)
+    return price
+
+
+def _close_future(state: State, out: Emitter, listing: Listing) -> int:
+    (price, doubted_by), valuation = settlement_of(state, listing), listing.guard.valuation
+    listing.guard.is_stated = 0
+    if doubted_by and not valuation.price:
+        valuation = pinned(listing, doubted_by, is_stale=True)
+    publish(state, out, listing, replace(valuation, withheld_price=price if doubted_by else 0))
+    if doubted_by:
+        return 0
+    follow_price(state, out, listing, price)
+    return price
