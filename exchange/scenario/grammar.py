@@ -215,7 +215,7 @@ COMMANDS: dict[str, Form] = {
             " lead lead_share"
         ),
     ),
-    "protect": Form("protect SYMBOL 10%", (2, 2)),
+    "price_protection": Form("price_protection SYMBOL 10%", (2, 2)),
     "ipo": Form("ipo SYMBOL start|release", (2, 2)),
     "runaway": Form(
         "runaway MEMBER [account=NAME] [window=+1m] [loss=1000] [executions=50] ...",

@@ -136,8 +136,8 @@ class MarginDesk:
         )
         return self._venue.apply(SetMatchingRules(rules, *self._by()))
 
-    def protect(self, words: Words) -> list[Event]:
-        """`protect SYMBOL 10%`."""
+    def price_protection(self, words: Words) -> list[Event]:
+        """`price_protection SYMBOL 10%`."""
         number, bp = self._instrument(words.args[0]).instrument_id, basis_points(words.args[1])
         return self._venue.apply(SetPriceProtection(number, bp, 1, *self._by()))
 

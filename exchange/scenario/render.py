@@ -105,7 +105,7 @@ _STATEMENT_OF = {
     CommandKind.EXERCISE_OPTION: "exercise",
     CommandKind.APPLY_EX_DATE: "ex_date",
     CommandKind.SET_MATCHING_RULES: "matching",
-    CommandKind.SET_PRICE_PROTECTION: "protect",
+    CommandKind.SET_PRICE_PROTECTION: "price_protection",
     CommandKind.SET_IPO: "ipo",
     CommandKind.SET_RUNAWAY_LIMITS: "runaway",
     CommandKind.SET_PERPETUAL: "perpetual",

@@ -135,7 +135,7 @@ class _Run:
             "dividend": margins.dividend,
             "ex_date": margins.ex_date,
             "matching": margins.matching,
-            "protect": margins.protect,
+            "price_protection": margins.price_protection,
             "ipo": margins.ipo,
             "runaway": margins.runaway,
             **PerpetualDesk(self._venue, names, parties).statements(),
