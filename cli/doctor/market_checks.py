@@ -13,7 +13,7 @@ from exchange.client import AsyncClient
 from exchange.model.venue.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
 from exchange.model.venue.findings import Finding, some_of
 from exchange.model.venue.venue_settings import APPROVAL_KINDS, CRITICAL_APPROVAL_KINDS
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.venue.fields import dump
 from exchange.venue.state import for_each
 
@@ -51,6 +51,8 @@ async def price_protection(client: AsyncClient) -> AsyncIterator[Finding]:
     if await client.rules_version() >= RULES_10:
         bare -= {one.symbol for one in await client.perpetuals()}  # banded around the mark
         bare -= {one.symbol for one in await client.matching_rules() if one.rules.limit_band_bp}
+    if await client.rules_version() >= RULES_11:
+        bare -= {one.symbol for one in await client.valuations() if one.lowest_sale}
 
     async def read_rules(symbol: str) -> None:
         rules = (await client.trading_state(symbol)).rules

@@ -80,11 +80,15 @@ class Changes:
             self.items.append(Change(Stage.SETTINGS, kind, name, before, after, send))
 
     def needs_rules_10(self, key: str) -> None:
+        """`needs_rules` for version 10."""
+        self.needs_rules(RULES_10, key)
+
+    def needs_rules(self, version: int, key: str) -> None:
         """Raise FieldError for a key that the market's rules do not know yet."""
-        if self.state.rules_version < RULES_10:
+        if self.state.rules_version < version:
             running = f"this market runs version {self.state.rules_version}"
             raise FieldError(
-                {key: f"needs rules version 10 and {running}: run `exctl cluster upgrade`"}
+                {key: f"needs rules version {version} and {running}: run `exctl cluster upgrade`"}
             )
 
     def once(self, key: str, what: str) -> None:

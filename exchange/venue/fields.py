@@ -35,6 +35,8 @@ _CODES = frozenset(
     {"symbol", "spread_group", "currency", "mic", "base_asset", "isin", "underlying", "lei"}
 )
 _AMOUNTS = (
+    "open_interest_cap",
+    "fund_budget",
     *("_notional", "_limit", "_display", "_value", "_price", "_equity", "_amount", "_qty"),
     *("_per_unit", "per_order", "_loss", "notional_cap"),
 )

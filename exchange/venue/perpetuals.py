@@ -10,10 +10,13 @@ from exchange.client.errors import ignoring
 from exchange.errors import ClientFault
 from exchange.model.enums import AssetClass
 from exchange.model.money.perpetual import PerpetualTerms
-from exchange.rpc.translate.perpetuals import changed_terms, describe_numbers
+from exchange.model.versions.rules_version import RULES_11
+from exchange.rpc.translate.perpetuals import AMOUNTS, changed_terms, describe_numbers
 from exchange.venue.changes import Changes, Stage, existing, merged
-from exchange.venue.fields import FieldError, Values, dump
+from exchange.venue.fields import FieldError, Values, differences, dump
 from exchange.venue.risk import instrument_in
+
+_OF_RULES_11 = {"premium_period", "open_interest_cap", "fund_budget", "backstop"}
 
 
 def plan_perpetual(changes: Changes, entry: Values) -> None:
@@ -26,13 +29,16 @@ def plan_perpetual(changes: Changes, entry: Values) -> None:
         fix = 'needs asset_class = "future", and no expiry_time, price_offset or [[margins]]'
         raise FieldError({"symbol": f"{symbol} {fix}"})
     given = merged(old or pb.PerpetualTerms(), entry)
-    for key in (entry.keys() - dump(given).keys()) - {"impact_notional", "insurance_account"}:
+    for key in (entry.keys() - dump(given).keys()) - {*AMOUNTS, "insurance_account"}:
         raise FieldError({key: "must not be 0 or empty; leave it out to keep its value"})
     try:
         new = describe_numbers(changed_terms(PerpetualTerms(0, 0, ()), given))
     except ClientFault as fault:
         why = fault.message.removeprefix(f"{fault.field}: ")
         raise FieldError({fault.field.removesuffix("_ns"): why}) from fault
+    defaults = describe_numbers(PerpetualTerms(0, 0, ()))
+    for key in sorted(differences(defaults, new).keys() & _OF_RULES_11):
+        changes.needs_rules(RULES_11, key)
     if old and old.insurance_member != given.insurance_member and "insurance_account" not in entry:
         given.insurance_account = ""
     new.symbol = symbol

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from functools import partial
 
+from exchange.api.v1.matching_service_pb2 import Valuation
 from exchange.client import messages as pb
 from exchange.model.enums import Allocation, AssetClass
+from exchange.model.money.valuation import PROTECTION_MAX_BP
+from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.translate.admin import instrument_of
 from exchange.rpc.translate.margin import margin_terms_of, matching_rules_of, runaway_limits_of
-from exchange.venue.changes import Changes, check, existing, merged
+from exchange.venue.changes import Change, Changes, Stage, check, existing, merged
 from exchange.venue.fields import FieldError, Values, dump
 from exchange.venue.instruments import ANY_NAME
 
@@ -42,6 +45,8 @@ def plan_matching(changes: Changes, entry: Values) -> None:
     """Set an instrument's matching rules. Raises FieldError."""
     listed = instrument_in(changes, entry, "the matching")
     entry = {key: value for key, value in entry.items() if key != "symbol"}
+    if "protection_bp" in entry:
+        _plan_protection(changes, listed.symbol, entry.pop("protection_bp"))
     old = changes.state.matching.get(listed.symbol, pb.MatchingRules())
     new = merged(old, entry)
     if new.lead_member:
@@ -52,6 +57,20 @@ def plan_matching(changes: Changes, entry: Values) -> None:
             raise FieldError({key: f'needs allocation = "pro_rata" on {listed.symbol}'})
     send = partial(changes.client.set_matching_rules, listed.symbol, new)
     changes.update("matching", listed.symbol, old, new, send)
+
+
+def _plan_protection(changes: Changes, symbol: str, given: object) -> None:
+    key = "protection_bp"
+    changes.needs_rules(RULES_11, key)
+    width = merged(Valuation(), {key: given}).protection_bp
+    if width > PROTECTION_MAX_BP:
+        raise FieldError({key: f"{width} must be 0 to {PROTECTION_MAX_BP}"})
+    if symbol in changes.state.perpetuals:
+        raise FieldError({key: f"{symbol} is a perpetual; set price_band in its [[perpetuals]]"})
+    if width != (former := changes.state.protections.get(symbol, "default")):
+        send = partial(changes.client.set_price_protection, symbol, width)
+        change = Change(Stage.SETTINGS, "matching", symbol, {key: former}, {key: width}, send)
+        changes.items.append(change)
 
 
 def plan_runaway(changes: Changes, entry: Values) -> None:

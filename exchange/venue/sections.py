@@ -63,6 +63,6 @@ def keys_in(section: Section) -> list[Key]:
         "restrictions": [member, account, symbol],
         "margins": [*_keys(pb.MarginTerms.DESCRIPTOR)],
         "perpetuals": [*_keys(pb.PerpetualTerms.DESCRIPTOR)],
-        "matching": [symbol, *_keys(pb.MatchingRules.DESCRIPTOR)],
+        "matching": [symbol, *_keys(pb.MatchingRules.DESCRIPTOR), Key("protection_bp", "number")],
         "runaway_limits": [member, account, *_keys(pb.RunawayLimits.DESCRIPTOR)],
     }[section]

@@ -19,7 +19,7 @@ from exchange.model.market.trading_rules import ScheduleStep, default_rules
 from exchange.model.store.namespaces import FUNDING, SETTINGS
 from exchange.model.venue.editions import Value, default_of, implied_edition, parse_edition
 from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS
-from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10, RULES_11
 from exchange.model.versions.stored_format import decode_stored
 from exchange.schedule.document import document_of
 from exchange.schedule.moments import show_moment
@@ -50,7 +50,7 @@ DEFAULT_RULES, DEFAULT_DARK = _defaults()
 
 @dataclass
 class State:
-    """What the exchange has now. The last four fields are filled by `read_details`."""
+    """What the exchange has now. `read_details` fills `rules` to `day_ends`."""
 
     instruments: dict[str, pb.Instrument]
     members: dict[str, pb.Member]
@@ -73,6 +73,7 @@ class State:
     dark: dict[str, pb.DarkRules] = field(default_factory=dict)
     steps: dict[str, tuple[ScheduleStep, ...]] = field(default_factory=dict)
     day_ends: tuple[int, ...] = ()
+    protections: dict[str, int] = field(default_factory=dict)
 
     def setting(self, key: str) -> Value:
         """A setting's explicit value, or else the edition's."""
@@ -122,6 +123,9 @@ async def read_state(client: AsyncClient, reader: AsyncClient | None = None) -> 
         state.matching = {row.symbol: row.rules for row in await client.matching_rules()}
         for limits in (row.limits for row in await client.runaway_limits()):  # home's come first
             state.runaway.setdefault((limits.member, limits.account, limits.currency), limits)
+    if state.rules_version >= RULES_11:
+        rows = await client.valuations()
+        state.protections = {row.symbol: row.protection_bp for row in rows if row.is_explicit}
     return state
 
 
@@ -217,7 +221,10 @@ def venue_of(client: AsyncClient, state: State) -> Venue:
     ]
     venue.margins = [dump(row) for _, row in sorted(state.margins.items())]
     venue.perpetuals = [dump(row) for _, row in sorted(state.perpetuals.items())]
-    venue.matching = [{"symbol": name} | dump(row) for name, row in sorted(state.matching.items())]
+    matching = {name: dump(row) for name, row in state.matching.items()}
+    for name, width in state.protections.items():
+        matching.setdefault(name, {})["protection_bp"] = width
+    venue.matching = [{"symbol": name} | row for name, row in sorted(matching.items())]
     venue.runaway_limits = [
         _filled(member=row.member, account=row.account) | dump(row)
         for _, row in sorted(state.runaway.items())

@@ -1,4 +1,4 @@
-"""`exctl band`: static and dynamic price bands (RULEBOOK R7.1, R7.2)."""
+"""`exctl band`: price bands and price protection (RULEBOOK R7.1, R7.2, R19)."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.params import Whole
-from cli.framework.times import LENGTH, show_span
-from cli.framework.verb import App, Verb, noun, request_id_option, with_app
+from cli.framework.times import LENGTH, show_span, show_time
+from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 from cli.security.weak_settings import warn_of_breaker
 
 if TYPE_CHECKING:
@@ -95,3 +95,57 @@ def band_show(app: App, symbol: str) -> None:
         app.output.record(rules, cells)
 
     app.run(work)
+
+
+@band.command("protect", cls=Verb)
+@click.argument("symbol")
+@click.option("--bp", type=Whole(0), help="Distance from the valuation price; 0 = any.")
+@click.option("--default", "use_default", is_flag=True, help="Follow the edition again.")
+@request_id_option
+@with_app
+def band_protect(
+    app: App, symbol: str, bp: int | None, use_default: bool, request_id: str | None
+) -> None:
+    """Set how far from the valuation price an incoming order can trade.
+
+    \b
+    Example:
+      exctl band protect ABC --bp 500
+    """
+    if (bp is None) != use_default:
+        raise click.UsageError("give either --bp or --default")
+
+    async def work(client: AsyncClient) -> None:
+        answer = await client.set_price_protection(
+            symbol, bp or 0, use_default=use_default, request_id=request_id
+        )
+        width = (await client.valuations([symbol]))[0].protection_bp
+        app.output.record(answer, {"symbol": symbol, "price protection (bp)": width or "none"})
+
+    app.run(work)
+
+
+@band.command("prices", cls=Verb)
+@click.argument("symbols", nargs=-1, metavar="[SYMBOL]...")
+@member_option
+@with_app
+def band_prices(app: App, symbols: tuple[str, ...], member: str | None) -> None:
+    """Show valuation prices with their source and age, and the protection prices around them.
+
+    \b
+    Example:
+      exctl band prices ABC
+    """
+    app.output.rows(
+        "valuations",
+        app.run(lambda client: client.valuations(symbols), member=member),
+        {
+            "symbol": lambda row: row.symbol,
+            "valuation price": lambda row: row.price,
+            "source": lambda row: row.source + ", stale" * row.is_stale,
+            "as of": lambda row: show_time(row.price_time.ToNanoseconds()),
+            "lowest sale": lambda row: row.lowest_sale,
+            "highest buy": lambda row: row.highest_buy,
+            "withheld settlement": lambda row: row.withheld_price,
+        },
+    )

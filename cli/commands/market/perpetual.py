@@ -69,6 +69,10 @@ def _tiers(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -
 @click.option("--basis-cap", type=NUMBER, help="How far the mark can be from the index.")
 @click.option("--price-band", type=NUMBER, help="How far through the mark orders can be priced.")
 @click.option("--liquidation-fee", type=NUMBER, help="Rate paid to the insurance fund.")
+@click.option("--premium-period", "premium_period_ns", type=LENGTH, help="Pays a premium once.")
+@click.option("--open-interest-cap", type=NUMBER, help="Largest value of all longs; 0 = any.")
+@click.option("--fund-budget", type=NUMBER, help="The most that the fund spends in 24 hours.")
+@click.option("--backstop", "backstop_ns", type=LENGTH, help="Wait before deleveraging.")
 @request_id_option
 @with_app
 def set_terms(app: App, /, symbol: str, request_id: str | None, **terms: Any) -> None:
@@ -81,7 +85,7 @@ def set_terms(app: App, /, symbol: str, request_id: str | None, **terms: Any) ->
     """
     from exchange.client.messages import PerpetualTerms
 
-    if 0 in (terms["funding_interval_ns"], terms["basis_window_ns"]):
+    if any(value == 0 for name, value in terms.items() if name.endswith("_ns")):
         raise click.UsageError("a duration of 0 is too short; give 1s to 24h")
     if not any(terms.values()):
         raise click.UsageError("nothing to change; see --help for the options")

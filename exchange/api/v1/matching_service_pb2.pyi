@@ -118,3 +118,67 @@ class ReleaseIpoResponse(_message.Message):
     header: _common_pb2.ResponseHeader
     poss_dup: bool
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
+
+class Valuation(_message.Message):
+    __slots__ = ("symbol", "price", "source", "price_time", "is_stale", "protection_bp", "is_explicit", "lowest_sale", "highest_buy", "withheld_price")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    PRICE_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    PRICE_TIME_FIELD_NUMBER: _ClassVar[int]
+    IS_STALE_FIELD_NUMBER: _ClassVar[int]
+    PROTECTION_BP_FIELD_NUMBER: _ClassVar[int]
+    IS_EXPLICIT_FIELD_NUMBER: _ClassVar[int]
+    LOWEST_SALE_FIELD_NUMBER: _ClassVar[int]
+    HIGHEST_BUY_FIELD_NUMBER: _ClassVar[int]
+    WITHHELD_PRICE_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    price: str
+    source: str
+    price_time: _timestamp_pb2.Timestamp
+    is_stale: bool
+    protection_bp: int
+    is_explicit: bool
+    lowest_sale: str
+    highest_buy: str
+    withheld_price: str
+    def __init__(self, symbol: _Optional[str] = ..., price: _Optional[str] = ..., source: _Optional[str] = ..., price_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_stale: _Optional[bool] = ..., protection_bp: _Optional[int] = ..., is_explicit: _Optional[bool] = ..., lowest_sale: _Optional[str] = ..., highest_buy: _Optional[str] = ..., withheld_price: _Optional[str] = ...) -> None: ...
+
+class SetPriceProtectionRequest(_message.Message):
+    __slots__ = ("request_id", "symbol", "protection_bp", "use_default")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    PROTECTION_BP_FIELD_NUMBER: _ClassVar[int]
+    USE_DEFAULT_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    symbol: str
+    protection_bp: int
+    use_default: bool
+    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., protection_bp: _Optional[int] = ..., use_default: _Optional[bool] = ...) -> None: ...
+
+class SetPriceProtectionResponse(_message.Message):
+    __slots__ = ("header", "poss_dup")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
+
+class ListValuationsRequest(_message.Message):
+    __slots__ = ("symbols", "page_size", "page_token")
+    SYMBOLS_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    symbols: _containers.RepeatedScalarFieldContainer[str]
+    page_size: int
+    page_token: str
+    def __init__(self, symbols: _Optional[_Iterable[str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListValuationsResponse(_message.Message):
+    __slots__ = ("header", "valuations", "next_page_token")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    VALUATIONS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    valuations: _containers.RepeatedCompositeFieldContainer[Valuation]
+    next_page_token: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., valuations: _Optional[_Iterable[_Union[Valuation, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...

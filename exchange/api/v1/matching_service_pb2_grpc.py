@@ -26,8 +26,8 @@ if _version_not_supported:
 
 
 class MatchingServiceStub:
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     def __init__(self, channel):
@@ -46,6 +46,16 @@ class MatchingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesResponse.FromString,
                 _registered_method=True)
+        self.SetPriceProtection = channel.unary_unary(
+                '/exchange.api.v1.MatchingService/SetPriceProtection',
+                request_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionResponse.FromString,
+                _registered_method=True)
+        self.ListValuations = channel.unary_unary(
+                '/exchange.api.v1.MatchingService/ListValuations',
+                request_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsResponse.FromString,
+                _registered_method=True)
         self.StartIpo = channel.unary_unary(
                 '/exchange.api.v1.MatchingService/StartIpo',
                 request_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.StartIpoRequest.SerializeToString,
@@ -59,8 +69,8 @@ class MatchingServiceStub:
 
 
 class MatchingServiceServicer:
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     def SetMatchingRules(self, request, context):
@@ -72,6 +82,20 @@ class MatchingServiceServicer:
 
     def ListMatchingRules(self, request, context):
         """The rules and current bands of the instruments named, or else of all that have rules.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetPriceProtection(self, request, context):
+        """Sets how far from the valuation price an instrument can trade. Needs rules version 11.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListValuations(self, request, context):
+        """The valuation prices and price protection of the instruments named, or else of all.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -104,6 +128,16 @@ def add_MatchingServiceServicer_to_server(servicer, server):
                     request_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesResponse.SerializeToString,
             ),
+            'SetPriceProtection': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetPriceProtection,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionResponse.SerializeToString,
+            ),
+            'ListValuations': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListValuations,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsResponse.SerializeToString,
+            ),
             'StartIpo': grpc.unary_unary_rpc_method_handler(
                     servicer.StartIpo,
                     request_deserializer=exchange_dot_api_dot_v1_dot_matching__service__pb2.StartIpoRequest.FromString,
@@ -123,8 +157,8 @@ def add_MatchingServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MatchingService:
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     @staticmethod
@@ -171,6 +205,60 @@ class MatchingService:
             '/exchange.api.v1.MatchingService/ListMatchingRules',
             exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_matching__service__pb2.ListMatchingRulesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SetPriceProtection(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.MatchingService/SetPriceProtection',
+            exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_matching__service__pb2.SetPriceProtectionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListValuations(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.MatchingService/ListValuations',
+            exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_matching__service__pb2.ListValuationsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -30,8 +30,8 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class MatchingServiceStub:
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     @_typing.overload
@@ -42,6 +42,10 @@ class MatchingServiceStub:
     """Replaces an instrument's matching rules."""
     ListMatchingRules: _grpc.UnaryUnaryMultiCallable[_matching_service_pb2.ListMatchingRulesRequest, _matching_service_pb2.ListMatchingRulesResponse]
     """The rules and current bands of the instruments named, or else of all that have rules."""
+    SetPriceProtection: _grpc.UnaryUnaryMultiCallable[_matching_service_pb2.SetPriceProtectionRequest, _matching_service_pb2.SetPriceProtectionResponse]
+    """Sets how far from the valuation price an instrument can trade. Needs rules version 11."""
+    ListValuations: _grpc.UnaryUnaryMultiCallable[_matching_service_pb2.ListValuationsRequest, _matching_service_pb2.ListValuationsResponse]
+    """The valuation prices and price protection of the instruments named, or else of all."""
     StartIpo: _grpc.UnaryUnaryMultiCallable[_matching_service_pb2.StartIpoRequest, _matching_service_pb2.StartIpoResponse]
     """Starts an opening call that lasts until ReleaseIpo. The trading status has its indicative price."""
     ReleaseIpo: _grpc.UnaryUnaryMultiCallable[_matching_service_pb2.ReleaseIpoRequest, _matching_service_pb2.ReleaseIpoResponse]
@@ -49,8 +53,8 @@ class MatchingServiceStub:
 
 @_typing.type_check_only
 class MatchingServiceAsyncStub(MatchingServiceStub):
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -58,14 +62,18 @@ class MatchingServiceAsyncStub(MatchingServiceStub):
     """Replaces an instrument's matching rules."""
     ListMatchingRules: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.ListMatchingRulesRequest, _matching_service_pb2.ListMatchingRulesResponse]  # type: ignore[assignment]
     """The rules and current bands of the instruments named, or else of all that have rules."""
+    SetPriceProtection: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.SetPriceProtectionRequest, _matching_service_pb2.SetPriceProtectionResponse]  # type: ignore[assignment]
+    """Sets how far from the valuation price an instrument can trade. Needs rules version 11."""
+    ListValuations: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.ListValuationsRequest, _matching_service_pb2.ListValuationsResponse]  # type: ignore[assignment]
+    """The valuation prices and price protection of the instruments named, or else of all."""
     StartIpo: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.StartIpoRequest, _matching_service_pb2.StartIpoResponse]  # type: ignore[assignment]
     """Starts an opening call that lasts until ReleaseIpo. The trading status has its indicative price."""
     ReleaseIpo: _aio.UnaryUnaryMultiCallable[_matching_service_pb2.ReleaseIpoRequest, _matching_service_pb2.ReleaseIpoResponse]  # type: ignore[assignment]
     """Uncrosses an IPO's call and starts continuous trading."""
 
 class MatchingServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules, and anyone can
-    read them.
+    """Price protection, limit up-limit down bands, pro-rata priority and IPOs. Operators set the rules,
+    and anyone can read them.
     """
 
     @_abc_1.abstractmethod
@@ -83,6 +91,22 @@ class MatchingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_matching_service_pb2.ListMatchingRulesResponse, _abc.Awaitable[_matching_service_pb2.ListMatchingRulesResponse]]:
         """The rules and current bands of the instruments named, or else of all that have rules."""
+
+    @_abc_1.abstractmethod
+    def SetPriceProtection(
+        self,
+        request: _matching_service_pb2.SetPriceProtectionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_matching_service_pb2.SetPriceProtectionResponse, _abc.Awaitable[_matching_service_pb2.SetPriceProtectionResponse]]:
+        """Sets how far from the valuation price an instrument can trade. Needs rules version 11."""
+
+    @_abc_1.abstractmethod
+    def ListValuations(
+        self,
+        request: _matching_service_pb2.ListValuationsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_matching_service_pb2.ListValuationsResponse, _abc.Awaitable[_matching_service_pb2.ListValuationsResponse]]:
+        """The valuation prices and price protection of the instruments named, or else of all."""
 
     @_abc_1.abstractmethod
     def StartIpo(

@@ -53,7 +53,7 @@ class MarginTier(_message.Message):
     def __init__(self, notional_cap: _Optional[str] = ..., max_leverage: _Optional[int] = ..., maintenance_rate: _Optional[str] = ..., maintenance_amount: _Optional[str] = ...) -> None: ...
 
 class PerpetualTerms(_message.Message):
-    __slots__ = ("symbol", "insurance_member", "insurance_account", "tiers", "default_leverage", "funding_interval_ns", "interest_rate", "interest_clamp", "funding_cap", "impact_notional", "basis_window_ns", "basis_cap", "price_band", "liquidation_fee")
+    __slots__ = ("symbol", "insurance_member", "insurance_account", "tiers", "default_leverage", "funding_interval_ns", "interest_rate", "interest_clamp", "funding_cap", "impact_notional", "basis_window_ns", "basis_cap", "price_band", "liquidation_fee", "premium_period_ns", "open_interest_cap", "fund_budget", "backstop_ns")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     INSURANCE_MEMBER_FIELD_NUMBER: _ClassVar[int]
     INSURANCE_ACCOUNT_FIELD_NUMBER: _ClassVar[int]
@@ -68,6 +68,10 @@ class PerpetualTerms(_message.Message):
     BASIS_CAP_FIELD_NUMBER: _ClassVar[int]
     PRICE_BAND_FIELD_NUMBER: _ClassVar[int]
     LIQUIDATION_FEE_FIELD_NUMBER: _ClassVar[int]
+    PREMIUM_PERIOD_NS_FIELD_NUMBER: _ClassVar[int]
+    OPEN_INTEREST_CAP_FIELD_NUMBER: _ClassVar[int]
+    FUND_BUDGET_FIELD_NUMBER: _ClassVar[int]
+    BACKSTOP_NS_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     insurance_member: str
     insurance_account: str
@@ -82,7 +86,11 @@ class PerpetualTerms(_message.Message):
     basis_cap: str
     price_band: str
     liquidation_fee: str
-    def __init__(self, symbol: _Optional[str] = ..., insurance_member: _Optional[str] = ..., insurance_account: _Optional[str] = ..., tiers: _Optional[_Iterable[_Union[MarginTier, _Mapping]]] = ..., default_leverage: _Optional[int] = ..., funding_interval_ns: _Optional[int] = ..., interest_rate: _Optional[str] = ..., interest_clamp: _Optional[str] = ..., funding_cap: _Optional[str] = ..., impact_notional: _Optional[str] = ..., basis_window_ns: _Optional[int] = ..., basis_cap: _Optional[str] = ..., price_band: _Optional[str] = ..., liquidation_fee: _Optional[str] = ...) -> None: ...
+    premium_period_ns: int
+    open_interest_cap: str
+    fund_budget: str
+    backstop_ns: int
+    def __init__(self, symbol: _Optional[str] = ..., insurance_member: _Optional[str] = ..., insurance_account: _Optional[str] = ..., tiers: _Optional[_Iterable[_Union[MarginTier, _Mapping]]] = ..., default_leverage: _Optional[int] = ..., funding_interval_ns: _Optional[int] = ..., interest_rate: _Optional[str] = ..., interest_clamp: _Optional[str] = ..., funding_cap: _Optional[str] = ..., impact_notional: _Optional[str] = ..., basis_window_ns: _Optional[int] = ..., basis_cap: _Optional[str] = ..., price_band: _Optional[str] = ..., liquidation_fee: _Optional[str] = ..., premium_period_ns: _Optional[int] = ..., open_interest_cap: _Optional[str] = ..., fund_budget: _Optional[str] = ..., backstop_ns: _Optional[int] = ...) -> None: ...
 
 class Perpetual(_message.Message):
     __slots__ = ("symbol", "currency", "terms", "mark_price", "index_price", "is_stale", "funding_rate", "last_funding_rate", "next_funding_time", "open_interest", "insurance_fund")

@@ -1041,6 +1041,33 @@ class PlainCalls(ReferenceDataCalls):
         )
         return await self.rows(request)
 
+    async def set_price_protection(
+        self,
+        symbol: str,
+        protection_bp: int = 0,
+        *,
+        use_default: bool = False,
+        request_id: str | None = None,
+    ) -> matching_service_pb2.SetPriceProtectionResponse:
+        """Sets how far from the valuation price an instrument can trade. Needs rules version 11."""
+        request = matching_service_pb2.SetPriceProtectionRequest(
+            symbol=symbol,
+            protection_bp=protection_bp,
+            use_default=use_default,
+            request_id=request_id,
+        )
+        return cast("matching_service_pb2.SetPriceProtectionResponse", await self.call(request))
+
+    async def valuations(
+        self,
+        symbols: Sequence[str] = (),
+    ) -> list[matching_service_pb2.Valuation]:
+        """The valuation prices and price protection of the instruments named, or else of all."""
+        request = matching_service_pb2.ListValuationsRequest(
+            symbols=symbols,
+        )
+        return await self.rows(request)
+
     async def start_ipo(
         self,
         symbol: str,

@@ -48,6 +48,7 @@ from exchange.node.market.perpetual_watch import PerpetualWatch
 from exchange.node.market.pruner import Pruner
 from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
+from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.access.credentials import Credentials
@@ -243,6 +244,7 @@ class MarketHost:
         self._tasks = [
             loop.create_task(capacity.run(), name="capacity"),
             loop.create_task(perpetuals.run(), name="perpetuals"),
+            loop.create_task(watch_valuations(core), name="valuations"),
             loop.create_task(self._watch_disk(), name="disk"),
             loop.create_task(self._watch_clock(self._credentials), name="clock"),
             loop.create_task(self._watch_leadership(), name="leadership"),

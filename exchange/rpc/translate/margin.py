@@ -13,6 +13,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.matching_rules import MatchingRules
 from exchange.model.market.runaway import RunawayLimits
 from exchange.model.money.margin import SCENARIO_FIFTHS, MarginTerms, ScenarioPrice, SuppliedMark
+from exchange.model.money.valuation import PriceSource
 from exchange.model.notation.decimals import decimal_text, field_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.translate import field_checks as check
@@ -150,6 +151,26 @@ def describe_matching(
             setattr(message.rules, name, decimal_text(qty, instrument.qty_decimals))
     if band.pause_ts_ns:
         message.pause_time.FromNanoseconds(band.pause_ts_ns)
+    return message
+
+
+def describe_valuation(view: InstrumentRiskView, instrument: Instrument) -> matching_pb.Valuation:
+    """An instrument's valuation price and protection."""
+    guard, scale = view.valuation, PriceScale.of(instrument)
+    lacks_index = view.source == PriceSource.LAPSED and not guard.price  # a perpetual
+    message = matching_pb.Valuation(
+        symbol=instrument.symbol,
+        price=_price(view.mark, scale),
+        source=PriceSource(view.source).name.lower() if view.source else "",
+        is_stale=bool(guard.is_stale or lacks_index),
+        protection_bp=guard.protection_bp,
+        is_explicit=bool(guard.is_explicit),
+        lowest_sale=_price(view.lowest, scale),
+        highest_buy=_price(view.highest, scale),
+        withheld_price=_price(guard.withheld_price, scale),
+    )
+    if view.priced_ns:
+        message.price_time.FromNanoseconds(view.priced_ns)
     return message
 
 

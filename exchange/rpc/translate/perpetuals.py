@@ -37,7 +37,8 @@ _LOWEST_RATES = {
     "price_band": 1,
     "liquidation_fee": 0,
 }
-_DURATIONS = ("funding_interval_ns", "basis_window_ns")
+_DURATIONS = ("funding_interval_ns", "basis_window_ns", "premium_period_ns", "backstop_ns")
+AMOUNTS = ("impact_notional", "open_interest_cap", "fund_budget")
 _MARGINS = ("unrealised", "isolated_margin", "initial_margin", "order_margin", "maintenance_margin")
 
 
@@ -67,8 +68,7 @@ def changed_terms(terms: PerpetualTerms, given: pb.PerpetualTerms) -> PerpetualT
         length = values[name] = getattr(given, name) or getattr(terms, name)
         if not NS_PER_S <= length <= DAY_NS:
             raise invalid(name, f"{decimal_text(length, 9)}s must be 1 second to 24 hours")
-    if given.impact_notional:
-        values["impact_notional"] = cash_bound(given.impact_notional, "impact_notional")
+    values |= {name: cash_bound(text, name) for name in AMOUNTS if (text := getattr(given, name))}
     tiers = tuple(_tiers(given.tiers)) if given.tiers or not terms.tiers else terms.tiers
     leverage, most = given.default_leverage or terms.default_leverage, tiers[0].max_leverage
     if leverage > most:
@@ -116,11 +116,12 @@ def describe_terms(terms: PerpetualTerms, directory: Directory) -> pb.PerpetualT
 def describe_numbers(terms: PerpetualTerms) -> pb.PerpetualTerms:
     """The terms without their names."""
     message = pb.PerpetualTerms(
-        impact_notional=cash_text(terms.impact_notional),
         **{name: getattr(terms, name) for name in ("default_leverage", *_DURATIONS)},
     )
     for name in _LOWEST_RATES:
         setattr(message, name, rate_text(getattr(terms, name)))
+    for name in AMOUNTS:
+        setattr(message, name, cash_text(getattr(terms, name)))
     deduction, below = 0, MarginTier(0, 0, 0)
     for tier in terms.tiers:
         deduction += below.notional_cap * (tier.maintenance_rate - below.maintenance_rate)

@@ -1,12 +1,14 @@
-"""MatchingService: matching rules and IPOs (R4.10, R6.7, R7.6)."""
+"""MatchingService: matching rules, price protection and IPOs (R4.10, R6.7, R7.6, R19)."""
 
 from __future__ import annotations
 
 from exchange.api.v1 import matching_service_pb2 as pb
+from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.services.risk_pages import instrument_page
 from exchange.model.command import Command
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
+from exchange.model.money.valuation import SetPriceProtection
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate import margin as to
@@ -25,6 +27,23 @@ class MatchingServicer:
         """Replace an instrument's rules."""
         listed = to.own_instrument(self._directory, request.symbol)
         return SetMatchingRules(to.matching_rules_of(request.rules, listed, self._directory), **by)
+
+    @admin_rpc(pb.SetPriceProtectionResponse)
+    def SetPriceProtection(self, request: pb.SetPriceProtectionRequest, by: Signature) -> Command:
+        """Set an instrument's own width, or return it to the edition's."""
+        if request.use_default and request.protection_bp:
+            raise invalid("protection_bp", "cannot be given with use_default")
+        number = to.own_instrument(self._directory, request.symbol).instrument_id
+        return SetPriceProtection(number, request.protection_bp, int(not request.use_default), **by)
+
+    async def ListValuations(
+        self, request: pb.ListValuationsRequest, _: Call
+    ) -> pb.ListValuationsResponse:
+        """Valuation and protection prices."""
+        page, token = await instrument_page(self._core, request)
+        rows = [to.describe_valuation(view, listed) for listed, view in page]
+        header = response_header(self._core)
+        return pb.ListValuationsResponse(header=header, valuations=rows, next_page_token=token)
 
     @admin_rpc(pb.StartIpoResponse)
     def StartIpo(self, request: pb.StartIpoRequest, by: Signature) -> Command:
