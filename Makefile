@@ -136,6 +136,7 @@ sim-register: $(STAMP) ## search the register's Raft for lost commands: SEEDS=40
 adversaries: $(STAMP) ## search for ways to take money out of the venue: SEEDS=n (2000)
 	$(BIN)/python -m tests.properties.adversary --seeds $(or $(SEEDS),2000)
 	$(BIN)/python -m tests.properties.perpetual_adversary --seeds $(or $(SEEDS),2000)
+	$(BIN)/python -m tests.properties.price_adversary --seeds $(or $(SEEDS),2000)
 
 lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, the manual's links, buf lint, generated stubs equal proto/, warnings of the C++ compiler
 	@failed=; \

@@ -16,7 +16,7 @@ from exchange.engine.build import build_engine
 from exchange.errors import ClientFault
 from exchange.model import command as cmd
 from exchange.model.batches.batch import EventBatch
-from exchange.model.enums import InstrumentStatus
+from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.event import AdminRejected
 from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.market.instrument import mask_of
@@ -84,7 +84,7 @@ class ClearedVenue:
         """Let time pass. The record moves clearing's clock, as the agent's own does."""
         self.now_ns += ns
         self.must(PutRecord(ANY_VERSION, "test", "clock", b"", *self.by()))
-        self._drain()
+        self.drain()
 
     def request(self, request):
         """Submit a clearing request; returns why it was refused, or ""."""
@@ -94,25 +94,28 @@ class ClearedVenue:
         except ClientFault as fault:
             return fault.message
         self._log(request)
-        self._drain()
+        self.drain()
         return self.books.history.request(request.request_id).reason
 
     def _log(self, request):
         name, value = request.DESCRIPTOR.name, request.SerializeToString()
         self.must(PutRecord(ANY_VERSION, CLEARING_REQUESTS, name, value, *self.by()))
 
-    def _drain(self):
-        while effects := self.books.effects:
+    def drain(self):
+        """Send the commands that clearing has queued."""
+        while effects := {key: one for key, one in self.books.effects.items() if not one.error}:
             key = min(effects, key=lambda key: effects[key].number)
-            send = self._exercise if effects[key].action == "exercise" else self.must
-            send(*self._commands(effects[key], (f"{key}.0", "clearing")))
-            assert key not in effects, f"clearing did not recognise {effects[key]}"
+            effect = effects[key]
+            send = self._attempt if effect.action in {"exercise", "retire"} else self.must
+            send(*self._commands(effect, (f"{key}.{effect.attempt}", "clearing")))
+            assert effect.error or key not in self.books.effects, f"not recognised: {effect}"
 
-    def _exercise(self, command):
+    def _attempt(self, command):
         for event in self.send(command):
             if isinstance(event, AdminRejected):
                 why = {"reason": RejectReason(event.reason).name, "error": event.detail}
-                key = command.request_id.removesuffix(".0")
+                assert isinstance(command, ExerciseOption) or why["reason"] == "STALE_PRICE", why
+                key = command.request_id.partition(".")[0]
                 self._log(pb.ClearingCommandOutcome(request_id=self.by()[0], command_id=key, **why))
 
     def _commands(self, effect, by):
@@ -131,6 +134,9 @@ class ClearedVenue:
                 return [ApplyExDate(key, 1, 1, given["dividend"], *by, reason)]
             case "split":
                 return [ApplyExDate(key, *given["ratio"], 0, *by, reason)]
+            case "suspend":
+                member = self.books.market.member(given["member"])
+                return [cmd.EngageKillSwitch(KillScope.MEMBER, member, *by, reason)]
             case "close":
                 return [cmd.CloseSession(key, *by)]
             case "reopen":

@@ -1,0 +1,42 @@
+"""Nobody is liquidated or paid at a false price. Rules version 10 shows that the search works."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from exchange.engine.build import BUILT_ENGINES
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_10
+from tests.properties.adversary import play
+from tests.properties.price_adversary import PriceAdversary
+
+FAULTS_OF_RULES_10 = {
+    "opened on a stale index": 31,
+    "solvent wallet liquidated": 42,
+    "solvent portfolio liquidated": 49,
+    "position without its stop": 13,
+    "close-out at a false price": 8,
+    "buy-in at a false price": 2,
+    "variation at a false price": 16,
+    "future's expiry at a false price": 34,
+    "option's expiry at a false price": 196,
+}
+"""A seed for each. After a change to the moves, take new ones from a search with `--rules 10`."""
+
+
+@pytest.mark.parametrize(("kind", "seed"), FAULTS_OF_RULES_10.items())
+def test_the_search_finds_the_faults_of_rules_10(kind, seed):
+    found = play(seed, RULES_10, player=PriceAdversary)
+    assert kind in found
+    assert not found.keys() & {"books differ", "never settled", "wrong coupon"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", BUILT_ENGINES)
+def test_the_search_finds_nothing_under_the_newest_rules(engine):
+    seen = Counter()
+    for seed in {*FAULTS_OF_RULES_10.values(), *range(10 if engine == "reference" else 60)}:
+        found = play(seed, NEWEST_RULES, engine, seen, PriceAdversary)
+        assert not found, "\n".join(map(str, found.values()))
+    assert seen.keys() >= {"liquidation", "variation", "close-out", "stop fill", "coupon"}
