@@ -23,6 +23,7 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
+from exchange.engine.stress_views import FundCoverView, StressPage, StressQuery
 from exchange.model.event import OrderState
 from exchange.model.market.instrument import Account, Instrument, Member
 from exchange.model.market.trading_rules import ScheduleStep, TradingRules
@@ -320,6 +321,12 @@ class Engine(Protocol):
 
     def perpetual(self, instrument_id: int) -> PerpetualView | None:
         """A perpetual's terms, mark and funding; None for any other instrument."""
+
+    def stress(self, query: StressQuery) -> StressPage:
+        """A page of margin pools and margin accounts, valued at supposed prices."""
+
+    def fund_covers(self) -> list[FundCoverView]:
+        """What the insurance funds can pay, by active perpetual."""
 
     def perpetual_account(self, account_id: int, *, ranked: bool = False) -> PerpetualAccountView:
         """An account's wallets and positions. Ranks take time in proportion to all positions."""

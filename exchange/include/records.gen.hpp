@@ -7392,6 +7392,100 @@ inline bool get(In& in, PerpetualPositionView& r) {
   return true;
 }
 
+struct StressQuery {
+  uint32_t after{};
+  uint32_t budget{};
+  int64_t within{};
+  int64_t move_bp{};
+  std::vector<SuppliedMark> marks{};
+  bool operator==(const StressQuery&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const StressQuery& r) {
+  out.u32(r.after);
+  out.u32(r.budget);
+  out.i64(r.within);
+  out.i64(r.move_bp);
+  out.u16(static_cast<uint16_t>(r.marks.size()));
+  for (const auto& item : r.marks) put(out, item);
+}
+inline bool get(In& in, StressQuery& r) {
+  if (!in.need(24, "StressQuery")) return false;
+  r.after = load<uint32_t>(in.at());
+  r.budget = load<uint32_t>(in.at() + 4);
+  r.within = load<int64_t>(in.at() + 8);
+  r.move_bp = load<int64_t>(in.at() + 16);
+  in.skip(24);
+  {
+    int count = in.count("SuppliedMark");
+    if (count < 0) return false;
+    r.marks.resize(static_cast<size_t>(count));
+    for (auto& each : r.marks)
+      if (!get(in, each)) return false;
+  }
+  return true;
+}
+
+struct PoolRiskView {
+  int64_t distance{};
+  uint32_t account_id{};
+  uint8_t mode{};
+  uint32_t instrument_id{};
+  Int256 equity{};
+  Int256 maintenance{};
+  Int256 gross{};
+  std::string_view currency{};
+  bool operator==(const PoolRiskView&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const PoolRiskView& r) {
+  out.i64(r.distance);
+  out.u32(r.account_id);
+  out.u8(r.mode);
+  out.u32(r.instrument_id);
+  out.i256(r.equity);
+  out.i256(r.maintenance);
+  out.i256(r.gross);
+  out.str(r.currency);
+}
+inline bool get(In& in, PoolRiskView& r) {
+  if (!in.need(113, "PoolRiskView")) return false;
+  r.distance = load<int64_t>(in.at());
+  r.account_id = load<uint32_t>(in.at() + 8);
+  r.mode = load<uint8_t>(in.at() + 12);
+  r.instrument_id = load<uint32_t>(in.at() + 13);
+  r.equity = load<Int256>(in.at() + 17);
+  r.maintenance = load<Int256>(in.at() + 49);
+  r.gross = load<Int256>(in.at() + 81);
+  in.skip(113);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
+
+struct FundCoverView {
+  uint32_t instrument_id{};
+  Int256 means{};
+  Int256 cover{};
+  std::string_view currency{};
+  bool operator==(const FundCoverView&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const FundCoverView& r) {
+  out.u32(r.instrument_id);
+  out.i256(r.means);
+  out.i256(r.cover);
+  out.str(r.currency);
+}
+inline bool get(In& in, FundCoverView& r) {
+  if (!in.need(68, "FundCoverView")) return false;
+  r.instrument_id = load<uint32_t>(in.at());
+  r.means = load<Int256>(in.at() + 4);
+  r.cover = load<Int256>(in.at() + 36);
+  in.skip(68);
+  if (!in.str(r.currency, 32, true, "currency")) return false;
+  return true;
+}
+
 struct Usage {
   IdWindow window{};
   uint64_t orders{};

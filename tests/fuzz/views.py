@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from exchange.engine.port import Engine
 from exchange.engine.risk_pages import BEGINNING, RiskPlace, next_place
+from exchange.engine.stress_views import StressQuery
+from exchange.model.money.margin import SuppliedMark
 from tests.exchange.engine.native.operator_desk import INSTRUMENTS, MEMBERS
 
 
@@ -24,6 +26,8 @@ def views_of(engine: Engine, trade_id: int) -> list[object]:
         engine.positions(0),
         engine.risk_settings(),
         *_pages(engine),
+        *_stresses(engine),
+        engine.fund_covers(),
         engine.venue_cash(),
         engine.obligations(0),
         engine.obligations(2),
@@ -50,6 +54,18 @@ def views_of(engine: Engine, trade_id: int) -> list[object]:
     found += [engine.portfolio(account_id) for account_id in range(1, MEMBERS + 3)]
     found += [engine.order_by_cl_ord_id(1, f"s{number}") for number in range(0, 200, 7)]
     return found
+
+
+def _stresses(engine: Engine) -> list[object]:
+    """They come before the portfolios, which would show a supposed price that stayed cached."""
+    marks = {n: view.mark for n in range(16) if (view := engine.instrument_risk(n))}
+    indices = tuple(SuppliedMark(n, 0, mark // 2) for n, mark in marks.items())
+    return [
+        engine.stress(StressQuery(move_bp=-3000)),
+        engine.stress(StressQuery(after=1, budget=4, within=500_000)),
+        engine.stress(StressQuery(marks=indices)),
+        engine.stress(StressQuery(move_bp=700, marks=tuple(map(SuppliedMark, range(0, 16, 2))))),
+    ]
 
 
 def _pages(engine: Engine) -> list[object]:

@@ -42,6 +42,7 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
+from exchange.engine.stress_views import FundCoverView, StressPage, StressQuery
 from exchange.errors import InvariantViolation
 from exchange.model.layout import CodecError, Layout
 from exchange.model.market.dark import DarkIndication
@@ -392,6 +393,15 @@ class NativeEngine:
     def perpetual(self, instrument_id: int) -> PerpetualView | None:
         """A perpetual's terms, mark and funding; None for any other instrument."""
         return next(self._rows(v.PERPETUAL, "perpetual", instrument_id), None)
+
+    def stress(self, query: StressQuery) -> StressPage:
+        """A page of margin pools and margin accounts, valued at supposed prices."""
+        rows, after = self._core.stress(v.STRESS_QUERY.encode(query))
+        return StressPage(list(_decode(v.POOL_RISK, rows)), after)
+
+    def fund_covers(self) -> list[FundCoverView]:
+        """What the insurance funds can pay, by active perpetual."""
+        return list(self._rows(v.FUND_COVER, "fund_covers"))
 
     def perpetual_account(self, account_id: int, *, ranked: bool = False) -> PerpetualAccountView:
         """An account's wallets and positions. Ranks take time in proportion to all positions."""

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from exchange.engine.perpetual_views import PerpetualPositionView, PerpetualView, WalletView
+from exchange.engine.stress_views import FundCoverView, PoolRiskView, StressQuery
 from exchange.model.event import OrderState
 from exchange.model.layout import Layout
 from exchange.model.market.instrument import Instrument
@@ -229,6 +230,15 @@ PERPETUAL_POSITION = Layout(
     "isolated_margin i256, initial_margin i256, order_margin i256, maintenance_margin i256,"
     "surplus i256, funding_due i256, adl_rank u64, adl_count u64",
 )
+STRESS_QUERY: Layout[StressQuery] = Layout(
+    StressQuery, "after u32, budget u32, within i64, move_bp i64, marks list", m.SUPPLIED_MARK
+)
+POOL_RISK = Layout(
+    PoolRiskView,
+    "distance i64, account_id u32, mode u8, instrument_id u32, equity i256, maintenance i256,"
+    "gross i256, currency name",
+)
+FUND_COVER = Layout(FundCoverView, "instrument_id u32, means i256, cover i256, currency name")
 
 LAYOUTS: tuple[Layout[Any], ...] = (
     FORESIGHT,
@@ -246,4 +256,7 @@ LAYOUTS: tuple[Layout[Any], ...] = (
     PERPETUAL,
     WALLET,
     PERPETUAL_POSITION,
+    STRESS_QUERY,
+    POOL_RISK,
+    FUND_COVER,
 )

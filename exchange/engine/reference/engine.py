@@ -83,7 +83,7 @@ from exchange.engine.reference.orders.triggers import follow
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.contracts import CONTRACT_RULES
 from exchange.engine.reference.perpetuals.margin_requests import MARGIN_REQUEST_RULES
-from exchange.engine.reference.perpetuals.views import perpetual, perpetual_account
+from exchange.engine.reference.perpetuals.views import fund_covers, perpetual, perpetual_account
 from exchange.engine.reference.retirement.commands import WINDOW_RULES, recall_order, recall_trade
 from exchange.engine.reference.retirement.retire import after_entry, before_entry, usage
 from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
@@ -93,6 +93,7 @@ from exchange.engine.reference.risk.price_guard import GUARD_RULES
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
 from exchange.engine.reference.risk.runaway import RUNAWAY_RULES
+from exchange.engine.reference.risk.stress import stress
 from exchange.engine.reference.shards.export_symbol import EXPORT_RULES
 from exchange.engine.reference.shards.funds import FUNDS_RULES
 from exchange.engine.reference.shards.import_symbol import IMPORT_RULES
@@ -108,6 +109,7 @@ from exchange.engine.risk_views import (
     RunawayView,
     TradeView,
 )
+from exchange.engine.stress_views import FundCoverView, StressPage, StressQuery
 from exchange.model.command import (
     CancelOrder,
     CommandKind,
@@ -505,6 +507,14 @@ class ReferenceEngine:
     def perpetual(self, instrument_id: int) -> PerpetualView | None:
         """A perpetual's terms, mark and funding; None for any other instrument."""
         return perpetual(self._state, instrument_id)
+
+    def stress(self, query: StressQuery) -> StressPage:
+        """A page of margin pools and margin accounts, valued at supposed prices."""
+        return stress(self._state, query)
+
+    def fund_covers(self) -> list[FundCoverView]:
+        """What the insurance funds can pay, by active perpetual."""
+        return fund_covers(self._state)
 
     def perpetual_account(self, account_id: int, *, ranked: bool = False) -> PerpetualAccountView:
         """An account's wallets and positions. Ranks take time in proportion to all positions."""

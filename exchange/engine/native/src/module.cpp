@@ -141,6 +141,7 @@ py::Ref query(PyObject* self, py::Arguments given) {
     else if (name == "obligations") q.obligations(id);
     else if (name == "runaway") q.runaway();
     else if (name == "perpetual") q.perpetual(id);
+    else if (name == "fund_covers") q.fund_covers();
     else if (name == "wallets") q.wallets(id);
     else if (name == "perpetual_positions") q.perpetual_positions(id, b);
     else if (name == "venue_cash") q.venue_cash();
@@ -152,6 +153,15 @@ py::Ref query(PyObject* self, py::Arguments given) {
 py::Ref foresee(Core& core, py::Buffer given) {
   run([&] { core.engine->foresee(data(given.bytes()), given.bytes().size(), core.rows); });
   return core.written_rows();
+}
+
+py::Ref stress(Core& core, py::Buffer given) {
+  lockstep::In in(data(given.bytes()), data(given.bytes()) + given.bytes().size());
+  lockstep::StressQuery asked;
+  if (!get(in, asked)) py::raise(PyExc_ValueError, in.error.c_str());
+  uint32_t after = 0;
+  py::Ref rows = core.answer([&](Queries q) { after = q.stress(asked); });
+  return py::tuple(std::move(rows), after);
 }
 
 py::Ref resolve_id(Core& core, uint32_t member_id, py::Utf8 name, uint32_t scope, uint32_t account_id) {
@@ -185,6 +195,7 @@ PyMethodDef methods[] = {
     py::def<counters>("counters", "Index, next seq, time, day, open orders, rules version, epoch."),
     py::def<query>("query", "Rows of a view: each a u16 length and its bytes."),
     py::def<foresee>("foresee", "The row of what would come of an operator's command."),
+    py::def<stress>("stress", "Rows of pools at supposed prices, and where the next page begins."),
     py::def<order_by_name>("order_by_name", "The row of the order that an id names."),
     py::def<resolve_id>("resolve_id", "The order id that an id names; 0 = none, -1 = several."),
     py::def<records>("records", "Rows of records from a key on."),

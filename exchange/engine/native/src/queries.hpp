@@ -4,6 +4,7 @@
 
 #include "engine.hpp"
 #include "perpetuals/views.hpp"
+#include "risk/stress.hpp"
 
 namespace lockstep {
 
@@ -232,6 +233,8 @@ class Queries {
   }
 
   void perpetual(uint32_t id) { perp::show_contract(s_, out_, id); }
+  void fund_covers() { perp::show_fund_covers(s_, out_); }
+  uint32_t stress(const StressQuery& query) { return stress::show_page(s_, out_, query); }
   void wallets(uint32_t account_id) { perp::show_wallets(s_, out_, account_id); }
   void perpetual_positions(uint32_t account_id, bool ranked) { perp::show_positions(s_, out_, account_id, ranked); }
 

@@ -9,11 +9,13 @@ from exchange.engine.perpetual_views import (
     WalletView,
 )
 from exchange.engine.reference.perpetuals import pools
+from exchange.engine.reference.perpetuals.backstop import fund_cover
 from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
 from exchange.engine.reference.perpetuals.funding import funding_rate
-from exchange.engine.reference.perpetuals.insurance import fund_balance, removable
+from exchange.engine.reference.perpetuals.insurance import fund_balance, fund_means, removable
 from exchange.engine.reference.perpetuals.liquidation import ranking
 from exchange.engine.reference.state import State
+from exchange.engine.stress_views import FundCoverView
 
 
 def perpetual(state: State, instrument_id: int) -> PerpetualView | None:
@@ -33,6 +35,15 @@ def perpetual(state: State, instrument_id: int) -> PerpetualView | None:
         fund_balance(state, listing),
         len(state.perpetuals.endangered),
     )
+
+
+def fund_covers(state: State) -> list[FundCoverView]:
+    """What the insurance funds can pay, by active perpetual."""
+    return [
+        FundCoverView(number, fund_means(state, x), fund_cover(state, x), x.instrument.currency)
+        for number in sorted(state.perpetuals.contracts)
+        if (x := state.listings[number]).is_active
+    ]
 
 
 def perpetual_account(state: State, account_id: int, *, ranked: bool) -> PerpetualAccountView:

@@ -14,6 +14,11 @@ inline void show_contract(State& s, Out& rows, uint32_t instrument_id) {
                               s.perpetuals.endangered.size()});
 }
 
+inline void show_fund_covers(State& s, Out& rows) {
+  for (auto& [id, contract] : s.perpetuals.contracts)
+    if (const Listing& l = s.at(id); !l.is_retired()) put_row(rows, FundCoverView{id, fund_means(s, l), fund_cover(s, l), l.currency});
+}
+
 inline void show_wallets(State& s, Out& rows, uint32_t account_id) {
   if (account_id >= s.perpetuals.accounts.size()) return;
   std::set<PoolId> wallets;

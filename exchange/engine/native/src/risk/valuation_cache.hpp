@@ -71,6 +71,9 @@ class Stakes {
     mark_may_move(l);
   }
 
+  // While a query supposes other marks (stress.hpp), no account loses its headroom over them.
+  void hold_corridors(bool is_held) { are_corridors_held_ = is_held; }
+
   // The limits of an account change, and with them the margin of every line.
   void forget(AccountEntry& a) {
     a.valued_in = a.headroom.era = 0;
@@ -221,6 +224,7 @@ class Stakes {
 
   [[gnu::noinline]] void check_corridors() {
     for (Listing* l : unchecked_) {
+      if (are_corridors_held_) [[unlikely]] return;
       l->is_corridor_kept = true;
       if (is_in_corridor(*l)) continue;
       move_corridor(*l);
@@ -307,6 +311,7 @@ class Stakes {
   Notes<Listing*> in_doubt_, unchecked_;
   std::set<uint32_t> unswept_;
   uint64_t era_ = 1, swept_in_ = 0;
+  bool are_corridors_held_ = false;
 };
 
 }  // namespace lockstep
