@@ -107,16 +107,27 @@ class MarketSource(_message.Message):
     def __init__(self, venue: _Optional[str] = ..., state: _Optional[str] = ..., bid: _Optional[str] = ..., ask: _Optional[str] = ..., index_status: _Optional[str] = ..., deviation_bp: _Optional[float] = ..., at_best_percent: _Optional[float] = ...) -> None: ...
 
 class ConsolidatedMarket(_message.Message):
-    __slots__ = ("book", "sources", "crossed_percent", "variance_ratio")
+    __slots__ = ("book", "sources", "crossed_percent", "variance_ratio", "median_price", "supplies")
+    class SuppliesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     BOOK_FIELD_NUMBER: _ClassVar[int]
     SOURCES_FIELD_NUMBER: _ClassVar[int]
     CROSSED_PERCENT_FIELD_NUMBER: _ClassVar[int]
     VARIANCE_RATIO_FIELD_NUMBER: _ClassVar[int]
+    MEDIAN_PRICE_FIELD_NUMBER: _ClassVar[int]
+    SUPPLIES_FIELD_NUMBER: _ClassVar[int]
     book: ConsolidatedBook
     sources: _containers.RepeatedCompositeFieldContainer[MarketSource]
     crossed_percent: float
     variance_ratio: float
-    def __init__(self, book: _Optional[_Union[ConsolidatedBook, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[MarketSource, _Mapping]]] = ..., crossed_percent: _Optional[float] = ..., variance_ratio: _Optional[float] = ...) -> None: ...
+    median_price: str
+    supplies: _containers.ScalarMap[str, str]
+    def __init__(self, book: _Optional[_Union[ConsolidatedBook, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[MarketSource, _Mapping]]] = ..., crossed_percent: _Optional[float] = ..., variance_ratio: _Optional[float] = ..., median_price: _Optional[str] = ..., supplies: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class ListFeedsRequest(_message.Message):
     __slots__ = ()

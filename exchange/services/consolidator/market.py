@@ -77,6 +77,9 @@ class Market:
             market.sources.add(
                 venue=source.venue, state=source.state, bid=bid, ask=ask, index_status=status
             )
+        if self.index:
+            market.median_price = text(self.index.median)
+            market.supplies.update({k: x.config.supply for k, x in self.index.supplied().items()})
         self._efficiency.describe(market)
         return market
 

@@ -22,6 +22,7 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.services.consolidator.config import Config
 from exchange.services.consolidator.history import History
 from exchange.services.consolidator.index import Index, Split, is_within
+from exchange.services.consolidator.jumps import JumpGuard
 from exchange.services.consolidator.sources import text
 from exchange.services.runtime import Context, Shard
 
@@ -49,6 +50,7 @@ class Supplier:
     ) -> None:
         self._ctx, self._shard, self._indices, self._history = ctx, shard, indices, history
         self._sent: dict[str, tuple[Mark, float]] = {}
+        self._jumps = {symbol: JumpGuard(symbol, index) for symbol, index in indices.items()}
 
     async def run(self) -> None:
         """Until cancelled. A failure raises an alarm, and the next round tries again."""
@@ -157,19 +159,17 @@ class Supplier:
 
     def _price(self, instrument: Instrument, current: Mark) -> int:
         """The index in price units, or 0. Splits happen while closed, so it gets none then."""
-        index, units, problem = self._indices[instrument.symbol], 0, ""
-        index.update(time.monotonic())
+        index, units, now = self._indices[instrument.symbol], 0, time.monotonic()
+        mark = Decimal(shown) if (shown := current.index_price or current.current_mark) else None
+        if index.last is None:
+            index.last = mark
+        index.update(now)
         is_closed = self._shard.directory.phase(instrument.instrument_id) == Phase.CLOSED
+        problem = self._jumps[instrument.symbol].objection(None if is_closed else mark, now)
         if index.price is not None and not is_closed:
             units = round(index.price.scaleb(instrument.price_decimals)) + instrument.price_offset
-            mark, most = current.index_price or current.current_mark, index.config.max_jump_bp
             if not 0 < units <= PRICE_MAX:
                 problem = f"the index {text(index.price)} is outside the instrument's price range"
-            elif mark and not is_within(index.price, Decimal(mark), most):
-                problem = (
-                    f"the index is more than {most} bp from the mark {mark} and is not supplied; "
-                    "check the sources, and if they are right, set the mark once by hand"
-                )
         self._ctx.alarm(f"mark {instrument.symbol}", problem)
         return 0 if problem else units
 

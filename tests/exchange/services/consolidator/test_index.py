@@ -14,6 +14,7 @@ from exchange.errors import OperatorFault
 from exchange.services.consolidator.config import FeedConfig, IndexConfig
 from exchange.services.consolidator.efficiency import variance_ratio
 from exchange.services.consolidator.index import ANCHOR_S, weighted_median
+from exchange.services.consolidator.jumps import JumpGuard
 from exchange.services.consolidator.market import Market
 from exchange.services.consolidator.sources import TRADES_KEPT, Source, Tape
 from exchange.services.runtime.definition import choose_services
@@ -90,6 +91,68 @@ def test_without_a_majority_only_a_recent_index_decides():
     assert market.index.price is None
     requote(market, "499/501", "499/501", "1001/1003")
     assert market.index.price == 500
+
+
+def books(*midpoints):
+    return [f"{x - 0.5}/{x + 0.5}" if x else "" for x in midpoints]
+
+
+@pytest.mark.parametrize("min_sources", [1, 2])
+@pytest.mark.parametrize(
+    ("midpoints", "price"),
+    [
+        ((955, 970, 985), 970),
+        ((900, 930, 1000), 930),  # one is stuck
+        ((900, 930, 9000), 930),
+        ((900, 930, 90), 900),
+        ((900, 930, 0), 930),
+        ((970, 1030, 0), 1000),
+        ((1000, 0, 930), 1000),
+        ((900, 0, 90), None),
+        ((900, 0, 0), None),
+    ],
+)
+def test_sources_that_disagree_give_their_median(midpoints, price, min_sources):
+    market = market_of(*books(1000, 1000, 1000), weights=(1, 1, 100), min_sources=min_sources)
+    requote(market, *books(*midpoints))
+
+    assert market.index.price == price
+
+
+def test_an_index_that_neither_source_quotes_ends():
+    market, start = market_of(*books(1000, 1000, 0)), time.monotonic()
+    requote(market, *books(970, 1030, 0))
+    for later in (ANCHOR_S / 2, ANCHOR_S):
+        market.index.update(start + later)
+
+    assert market.index.price is None
+
+
+@pytest.mark.parametrize(
+    ("midpoints", "hold_s", "is_followed"),
+    [
+        ((700, 720, 1000), 5, True),
+        ((1400, 1400, 0), 5, True),
+        ((700, 700, 700), 0, False),
+        ((100, 100, 100), 5, False),
+        ((90, 700, 1000), 5, False),
+    ],
+)
+def test_a_jump_is_followed_once_a_majority_has_held_it(midpoints, hold_s, is_followed):
+    guard = JumpGuard("ABC", market_of(*books(*midpoints), jump_hold_s=hold_s).index)
+    supplied = [not guard.objection(Decimal(1000), now) for now in (0, 4, 5)]
+
+    assert supplied == [False, False, is_followed]
+
+
+@pytest.mark.parametrize("between", [0, 1000, 1400])
+def test_an_interrupted_jump_waits_anew(between):
+    market = market_of("", "", "")
+    guard = JumpGuard("ABC", market.index)
+    for now, price in enumerate((700, 700, 700, between, 700, 700, 700)):
+        requote(market, *books(price, price, price))
+        objection = guard.objection(Decimal(1000), now)
+        assert objection or price == between
 
 
 def test_too_few_sources_give_no_index():
