@@ -24,7 +24,7 @@ KEPT = 1000
 LOGGED_PER_S = 20
 """Liquidations in the node's log. A line for each would hold up orders during a crash."""
 ALARM_NS = 60 * NS_PER_S
-"""How long a warning or a liquidation keeps the operators' alarm raised."""
+"""How long a runaway warning keeps the operators' alarm raised."""
 
 WARNING, TRIP, LIQUIDATION = "runaway_warning", "runaway_trip", "liquidation"
 
@@ -101,7 +101,8 @@ class RiskNotices:
                 notice = risk_notice(event, seq, batch.head.ts_ns, self._directory)
                 self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
                 known = self._alarming.get(_target(notice))
-                if notice.kind == TRIP or not (known and self._is_tripped(known)):
+                is_tripped = known and self._is_tripped(known)
+                if notice.kind == TRIP or (notice.kind == WARNING and not is_tripped):
                     self._alarming[_target(notice)] = notice
                 self._log(notice)
 
@@ -123,7 +124,7 @@ class RiskNotices:
                 yield notice
 
     def alarm(self, now_ns: int) -> str:
-        """The operators' alarm: trips until their kill switch is released, others for a while."""
+        """The operators' alarm: trips until their kill switch is released, warnings a while."""
         self._alarming = {
             target: notice
             for target, notice in self._alarming.items()
