@@ -61,6 +61,7 @@ nav:
       - venue/instruments.md
       - venue/risk.md
       - venue/perpetuals.md
+      - venue/risk-desk.md
       - venue/schedules.md
       - venue/access.md
       - venue/customers.md

@@ -119,6 +119,7 @@ class BlockingCalls(LoopDriven):
     resume = blocking(AsyncClient.resume)
     revoke_api_key = blocking(AsyncClient.revoke_api_key)
     risk_notices = blocking(AsyncClient.risk_notices)
+    risk_report = blocking(AsyncClient.risk_report)
     risk_settings = blocking(AsyncClient.risk_settings)
     rotate_api_key = blocking(AsyncClient.rotate_api_key)
     rows = blocking(AsyncClient.rows)

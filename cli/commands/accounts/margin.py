@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.commands.accounts.margin_risk import risk
 from cli.commands.accounts.margin_terms import load, set_terms, show_terms
 from cli.framework.params import Whole
 from cli.framework.settings import require_rules_10
@@ -14,6 +16,7 @@ from cli.framework.times import LENGTH
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
+    from exchange.api.v1.perpetual_service_pb2 import GetPerpetualAccountResponse
     from exchange.client import AsyncClient
     from exchange.client.messages import Balance, Portfolio
 
@@ -22,6 +25,7 @@ margin = noun("margin", "Show and set margin requirements.")
 margin.add_command(set_terms)
 margin.add_command(show_terms)
 margin.add_command(load)
+margin.add_command(risk)
 
 
 @margin.command("show", cls=Verb)
@@ -33,7 +37,7 @@ def show(app: App, member: str, account: str, calls: bool) -> None:
     """Show equity and margin requirements, for all members or one.
 
     Excess is equity minus maintenance margin. A negative excess triggers a margin call, and the
-    exchange liquidates positions at its deadline.
+    exchange liquidates positions at its deadline. A pool of perpetuals is liquidated at once.
 
     \b
     Examples:
@@ -42,24 +46,30 @@ def show(app: App, member: str, account: str, calls: bool) -> None:
       exctl -o json margin show --calls
     """
 
-    async def read(client: AsyncClient) -> list[tuple[Portfolio, Balance]]:
+    async def read(client: AsyncClient) -> list[tuple[Portfolio, Balance, str]]:
         names = [member] if member else [row.name for row in await client.list_members()]
-        found = []
+        perpetuals, found = {row.symbol for row in await client.perpetuals()}, []
         for name in names:
-            for portfolio in await client.portfolios(name, account):
-                found += [(portfolio, row) for row in portfolio.balances if _counts(row, calls)]
+            for owner in await client.portfolios(name, account):
+                found += [(owner, row, "margin") for row in owner.balances if _counts(row, calls)]
+                if not calls and any(row.symbol in perpetuals for row in owner.holdings):
+                    held = await client.perpetual_account(owner.account, member=name)
+                    found += [(owner, *pool) for pool in _pools(held)]
         return found
 
     rows = app.run(read)
     if app.output.is_table:
         headings = ["account", "currency", "equity", "initial", "maintenance", "excess", "call"]
-        app.output.table(headings, [_cells(*row) for row in rows])
+        app.output.table([*headings, "pool"], [[*_cells(x, row), pool] for x, row, pool in rows])
         return
     from exchange.client import as_dict
 
     app.output.items(
         "margins",
-        [{"member": owner.member, "account": owner.account, **as_dict(row)} for owner, row in rows],
+        [
+            {"member": x.member, "account": x.account, **as_dict(row), "pool": pool}
+            for x, row, pool in rows
+        ],
     )
 
 
@@ -133,6 +143,26 @@ def set_margin(
         app.output.record(told, {"account": f"{member}/{account}", "margin": "set"})
 
     app.run(work)
+
+
+def _pools(held: GetPerpetualAccountResponse) -> Iterator[tuple[Balance, str]]:
+    """An account's pools that have positions, each in the shape of a balance."""
+    from exchange.client.messages import Balance
+    from exchange.model.money.perpetual import MarginMode
+
+    pools: list[tuple[Any, str, str]] = [(x, x.balance, "cross") for x in held.wallets]
+    isolated = (x for x in held.positions if x.mode == MarginMode.ISOLATED.value)
+    pools += [(x, x.isolated_margin, f"isolated {x.symbol}") for x in isolated]
+    for pool, cash, name in pools:
+        if Decimal(pool.initial_margin):
+            balance = Balance(
+                currency=pool.currency,
+                cash=cash,
+                equity=f"{Decimal(cash) + Decimal(pool.unrealised):f}",
+                initial_margin=pool.initial_margin,
+                maintenance_margin=pool.maintenance_margin,
+            )
+            yield balance, name
 
 
 def _counts(row: Balance, calls: bool) -> bool:

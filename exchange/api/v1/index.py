@@ -112,6 +112,7 @@ SERVICE_OF = {
     'GetQueuePosition': 'MarketProductService',
     'GetQuotes': 'MarketProductService',
     'GetRecord': 'RecordService',
+    'GetRiskReport': 'MarginService',
     'GetRiskSettings': 'RiskService',
     'GetShards': 'ShardService',
     'GetSignInMethods': 'SignInService',

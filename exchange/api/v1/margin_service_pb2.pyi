@@ -92,18 +92,20 @@ class ListMarginTermsResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., terms: _Optional[_Iterable[_Union[MarginTerms, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class SetMarksRequest(_message.Message):
-    __slots__ = ("request_id", "marks", "valid_ns", "validate_only", "reference_price")
+    __slots__ = ("request_id", "marks", "valid_ns", "validate_only", "reference_price", "manual")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MARKS_FIELD_NUMBER: _ClassVar[int]
     VALID_NS_FIELD_NUMBER: _ClassVar[int]
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
     REFERENCE_PRICE_FIELD_NUMBER: _ClassVar[int]
+    MANUAL_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     marks: _containers.RepeatedCompositeFieldContainer[Mark]
     valid_ns: int
     validate_only: bool
     reference_price: str
-    def __init__(self, request_id: _Optional[str] = ..., marks: _Optional[_Iterable[_Union[Mark, _Mapping]]] = ..., valid_ns: _Optional[int] = ..., validate_only: _Optional[bool] = ..., reference_price: _Optional[str] = ...) -> None: ...
+    manual: bool
+    def __init__(self, request_id: _Optional[str] = ..., marks: _Optional[_Iterable[_Union[Mark, _Mapping]]] = ..., valid_ns: _Optional[int] = ..., validate_only: _Optional[bool] = ..., reference_price: _Optional[str] = ..., manual: _Optional[bool] = ...) -> None: ...
 
 class SetMarksResponse(_message.Message):
     __slots__ = ("header", "poss_dup")
@@ -132,3 +134,71 @@ class ListMarksResponse(_message.Message):
     marks: _containers.RepeatedCompositeFieldContainer[Mark]
     next_page_token: str
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., marks: _Optional[_Iterable[_Union[Mark, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class GetRiskReportRequest(_message.Message):
+    __slots__ = ("move_bp", "symbols", "marks", "max_pools")
+    MOVE_BP_FIELD_NUMBER: _ClassVar[int]
+    SYMBOLS_FIELD_NUMBER: _ClassVar[int]
+    MARKS_FIELD_NUMBER: _ClassVar[int]
+    MAX_POOLS_FIELD_NUMBER: _ClassVar[int]
+    move_bp: int
+    symbols: _containers.RepeatedScalarFieldContainer[str]
+    marks: _containers.RepeatedCompositeFieldContainer[Mark]
+    max_pools: int
+    def __init__(self, move_bp: _Optional[int] = ..., symbols: _Optional[_Iterable[str]] = ..., marks: _Optional[_Iterable[_Union[Mark, _Mapping]]] = ..., max_pools: _Optional[int] = ...) -> None: ...
+
+class GetRiskReportResponse(_message.Message):
+    __slots__ = ("header", "totals", "pools")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    TOTALS_FIELD_NUMBER: _ClassVar[int]
+    POOLS_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    totals: _containers.RepeatedCompositeFieldContainer[RiskTotal]
+    pools: _containers.RepeatedCompositeFieldContainer[PoolRisk]
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., totals: _Optional[_Iterable[_Union[RiskTotal, _Mapping]]] = ..., pools: _Optional[_Iterable[_Union[PoolRisk, _Mapping]]] = ...) -> None: ...
+
+class RiskTotal(_message.Message):
+    __slots__ = ("shard", "currency", "liquidations", "liquidated_value", "fund", "fund_loss", "uncovered_loss", "margin_calls", "margin_deficit")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    CURRENCY_FIELD_NUMBER: _ClassVar[int]
+    LIQUIDATIONS_FIELD_NUMBER: _ClassVar[int]
+    LIQUIDATED_VALUE_FIELD_NUMBER: _ClassVar[int]
+    FUND_FIELD_NUMBER: _ClassVar[int]
+    FUND_LOSS_FIELD_NUMBER: _ClassVar[int]
+    UNCOVERED_LOSS_FIELD_NUMBER: _ClassVar[int]
+    MARGIN_CALLS_FIELD_NUMBER: _ClassVar[int]
+    MARGIN_DEFICIT_FIELD_NUMBER: _ClassVar[int]
+    shard: str
+    currency: str
+    liquidations: int
+    liquidated_value: str
+    fund: str
+    fund_loss: str
+    uncovered_loss: str
+    margin_calls: int
+    margin_deficit: str
+    def __init__(self, shard: _Optional[str] = ..., currency: _Optional[str] = ..., liquidations: _Optional[int] = ..., liquidated_value: _Optional[str] = ..., fund: _Optional[str] = ..., fund_loss: _Optional[str] = ..., uncovered_loss: _Optional[str] = ..., margin_calls: _Optional[int] = ..., margin_deficit: _Optional[str] = ...) -> None: ...
+
+class PoolRisk(_message.Message):
+    __slots__ = ("shard", "member", "account", "kind", "symbol", "currency", "equity", "maintenance_margin", "gross_value", "distance_percent")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    CURRENCY_FIELD_NUMBER: _ClassVar[int]
+    EQUITY_FIELD_NUMBER: _ClassVar[int]
+    MAINTENANCE_MARGIN_FIELD_NUMBER: _ClassVar[int]
+    GROSS_VALUE_FIELD_NUMBER: _ClassVar[int]
+    DISTANCE_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    shard: str
+    member: str
+    account: str
+    kind: str
+    symbol: str
+    currency: str
+    equity: str
+    maintenance_margin: str
+    gross_value: str
+    distance_percent: str
+    def __init__(self, shard: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., kind: _Optional[str] = ..., symbol: _Optional[str] = ..., currency: _Optional[str] = ..., equity: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., gross_value: _Optional[str] = ..., distance_percent: _Optional[str] = ...) -> None: ...

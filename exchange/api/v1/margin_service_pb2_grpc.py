@@ -55,6 +55,11 @@ class MarginServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksResponse.FromString,
                 _registered_method=True)
+        self.GetRiskReport = channel.unary_unary(
+                '/exchange.api.v1.MarginService/GetRiskReport',
+                request_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportResponse.FromString,
+                _registered_method=True)
 
 
 class MarginServiceServicer:
@@ -89,6 +94,13 @@ class MarginServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetRiskReport(self, request, context):
+        """Margin pools and margin accounts by distance to liquidation, and the losses at supposed prices.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_MarginServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -111,6 +123,11 @@ def add_MarginServiceServicer_to_server(servicer, server):
                     servicer.ListMarks,
                     request_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksResponse.SerializeToString,
+            ),
+            'GetRiskReport': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetRiskReport,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -222,6 +239,33 @@ class MarginService:
             '/exchange.api.v1.MarginService/ListMarks',
             exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetRiskReport(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.MarginService/GetRiskReport',
+            exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_margin__service__pb2.GetRiskReportResponse.FromString,
             options,
             channel_credentials,
             insecure,

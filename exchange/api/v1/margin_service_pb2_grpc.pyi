@@ -44,6 +44,8 @@ class MarginServiceStub:
     """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
     ListMarks: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]
     """The marks of the instruments named, or else of all, with any supplied prices."""
+    GetRiskReport: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.GetRiskReportRequest, _margin_service_pb2.GetRiskReportResponse]
+    """Margin pools and margin accounts by distance to liquidation, and the losses at supposed prices."""
 
 @_typing.type_check_only
 class MarginServiceAsyncStub(MarginServiceStub):
@@ -58,6 +60,8 @@ class MarginServiceAsyncStub(MarginServiceStub):
     """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
     ListMarks: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]  # type: ignore[assignment]
     """The marks of the instruments named, or else of all, with any supplied prices."""
+    GetRiskReport: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.GetRiskReportRequest, _margin_service_pb2.GetRiskReportResponse]  # type: ignore[assignment]
+    """Margin pools and margin accounts by distance to liquidation, and the losses at supposed prices."""
 
 class MarginServiceServicer(metaclass=_abc_1.ABCMeta):
     """Margin terms and supplied prices. Operators set them, and anyone can read them."""
@@ -93,5 +97,13 @@ class MarginServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_margin_service_pb2.ListMarksResponse, _abc.Awaitable[_margin_service_pb2.ListMarksResponse]]:
         """The marks of the instruments named, or else of all, with any supplied prices."""
+
+    @_abc_1.abstractmethod
+    def GetRiskReport(
+        self,
+        request: _margin_service_pb2.GetRiskReportRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_margin_service_pb2.GetRiskReportResponse, _abc.Awaitable[_margin_service_pb2.GetRiskReportResponse]]:
+        """Margin pools and margin accounts by distance to liquidation, and the losses at supposed prices."""
 
 def add_MarginServiceServicer_to_server(servicer: MarginServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -864,6 +864,7 @@ class PlainCalls(ReferenceDataCalls):
         marks: Iterable[margin_service_pb2.Mark],
         valid_ns: int,
         *,
+        manual: bool = False,
         validate_only: bool = False,
         request_id: str | None = None,
     ) -> margin_service_pb2.SetMarksResponse:
@@ -871,6 +872,7 @@ class PlainCalls(ReferenceDataCalls):
         request = margin_service_pb2.SetMarksRequest(
             marks=marks,
             valid_ns=valid_ns,
+            manual=manual,
             validate_only=validate_only,
             request_id=request_id,
         )
@@ -885,6 +887,23 @@ class PlainCalls(ReferenceDataCalls):
             symbols=symbols,
         )
         return await self.rows(request)
+
+    async def risk_report(
+        self,
+        move_bp: int = 0,
+        symbols: Sequence[str] = (),
+        *,
+        marks: Iterable[margin_service_pb2.Mark] = (),
+        max_pools: int = 0,
+    ) -> margin_service_pb2.GetRiskReportResponse:
+        """Margin pools and margin accounts by distance to liquidation, and the losses at supposed prices."""
+        request = margin_service_pb2.GetRiskReportRequest(
+            move_bp=move_bp,
+            symbols=symbols,
+            marks=marks,
+            max_pools=max_pools,
+        )
+        return cast("margin_service_pb2.GetRiskReportResponse", await self.call(request))
 
     async def order_book(
         self,

@@ -16,6 +16,7 @@ from exchange.client.shards import perpetuals
 from exchange.client.shards.delivery import Call, Sent
 from exchange.client.shards.fan_out import FanOut
 from exchange.client.shards.orders import OrderRouting
+from exchange.client.shards.risk_report import risk_report
 from exchange.client.transport.caller import Answer, Question
 from exchange.client.transport.retry import Attempts
 from exchange.model.store.shards import STALE_DIRECTORY
@@ -74,6 +75,7 @@ ROUTERS: dict[str, Router] = {
     "margin": perpetuals.move_margin,
     "perpetuals": perpetuals.listed,
     "income": perpetuals.income,
+    "risk_report": risk_report,
     "risk_settings": ShardRouting._risk_settings,
 }
 """Custom routers, keyed by the RPC's `router` option."""

@@ -22,7 +22,8 @@ PERIOD_S = 1.0
 NAMES_SHOWN = 10
 _STALE = (
     "no current index price for {}: funding and liquidation wait, and orders can only reduce; "
-    "check `exctl consolidated sources`, or supply one with `exctl marks set --index`"
+    "check `exctl consolidated sources`, then run `exctl marks set` "
+    "with --from-sources or --index"
 )
 _EMPTY = (
     "the insurance fund in {} is empty or overdrawn, so traders bear further losses; "

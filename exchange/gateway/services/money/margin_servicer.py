@@ -1,4 +1,4 @@
-"""MarginService: margin terms and supplied marks (R16)."""
+"""MarginService: margin terms, supplied marks and the risk report (R16)."""
 
 from __future__ import annotations
 
@@ -8,12 +8,21 @@ from hashlib import sha256
 from msgspec.structs import replace
 
 from exchange.api.v1 import margin_service_pb2 as pb
+from exchange.engine.stress_views import MOVES_BP, StressQuery
 from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.money.far_prices import refuse_far_prices
+from exchange.gateway.services.money.risk_report import risk_report
 from exchange.gateway.services.risk_pages import instrument_page
 from exchange.model.command import Command, UpdateInstrument
 from exchange.model.market.instrument import mask_of
-from exchange.model.money.margin import ROWS_MAX, MarginTerms, SetMarginTerms, SetMarks
+from exchange.model.money.margin import (
+    ROWS_MAX,
+    MarginTerms,
+    SetMarginTerms,
+    SetMarks,
+    SuppliedMark,
+)
 from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.call import Call
@@ -21,6 +30,7 @@ from exchange.rpc.ports import Core
 from exchange.rpc.translate import margin as to
 from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.margin import own_instrument
+from exchange.rpc.translate.page_token import PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX
 
 
 class MarginServicer:
@@ -43,6 +53,9 @@ class MarginServicer:
         _check_count(request.marks, "marks")
         rows = tuple(to.supplied_mark_of(row, self._core.directory) for row in request.marks)
         marks, response = SetMarks(request.valid_ns, rows, **by), pb.SetMarksResponse
+        if request.manual:
+            await self._desk.carry_out(marks, response, validate_only=True)
+            await refuse_far_prices(self._core, rows)
         if not request.reference_price:
             return (await self._desk.carry_out(marks, response, validate_only=checks))[0]
         update = self._new_reference(request, call)
@@ -81,6 +94,37 @@ class MarginServicer:
         rows = [to.describe_mark(view, listed) for listed, view in page]
         header = response_header(self._core)
         return pb.ListMarksResponse(header=header, marks=rows, next_page_token=token)
+
+    async def GetRiskReport(
+        self, request: pb.GetRiskReportRequest, _: Call
+    ) -> pb.GetRiskReportResponse:
+        """This shard's pools and losses at supposed prices."""
+        if request.move_bp not in MOVES_BP:
+            raise invalid("move_bp", f"{request.move_bp} must be {MOVES_BP[0]} to {MOVES_BP[-1]}")
+        if request.max_pools > PAGE_SIZE_MAX:
+            raise invalid("max_pools", f"{request.max_pools} must be at most {PAGE_SIZE_MAX}")
+        query = StressQuery(move_bp=request.move_bp, marks=self._supposed(request))
+        return await risk_report(self._core, query, request.max_pools or PAGE_SIZE_DEFAULT)
+
+    def _supposed(self, request: pb.GetRiskReportRequest) -> tuple[SuppliedMark, ...]:
+        directory = self._core.directory
+        if not request.marks:
+            if request.symbols:
+                _check_count(request.symbols, "symbols")
+            named = {own_instrument(directory, x, "symbols").instrument_id for x in request.symbols}
+            return tuple(map(SuppliedMark, named))
+        if request.move_bp or request.symbols:
+            raise invalid("marks", "give either marks, or move_bp and symbols")
+        _check_count(request.marks, "marks")
+        rows = {x.symbol: to.supplied_mark_of(x, directory) for x in request.marks}
+        for symbol, row in rows.items():
+            if fault := row.fault():
+                raise invalid(f"marks[{symbol}].{fault}", "is outside the instrument's price range")
+            if not row.index_price and (
+                not row.mark_price or directory.perpetual(row.instrument_id)
+            ):
+                raise invalid(f"marks[{symbol}]", "needs a price; a perpetual needs index_price")
+        return tuple(rows.values())
 
 
 def _check_count(rows: Sized, field: str) -> None:

@@ -23,8 +23,10 @@ from tests.exchange.services.consolidator.rig import (
     index_is,
     itch_feed,
     quote,
+    reaches,
     settings,
 )
+from tests.perpetual_rig import PERP, list_perpetual
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually
 
@@ -146,6 +148,36 @@ async def test_the_band_follows_the_index_but_no_old_or_wild_price(tmp_path, is_
             assert (await v.admin.marks(["ABC"]))[0].current_mark == "101"
             by_hand = SetMarksRequest(marks=[Mark(symbol="ABC")], valid_ns=1, reference_price="9")
             assert await refusal(v.admin.call(by_hand)) == "INVALID_FIELD"
+
+
+@pytest.mark.slow
+async def test_a_crash_during_a_restart_is_followed_and_a_lone_source_needs_an_operator(tmp_path):
+    async with venue(folder(tmp_path, "a")) as a, venue(folder(tmp_path, "b")) as b:
+        feeds = {"name": "a", "address": a.endpoint}, {"name": "b", "address": b.endpoint}
+        config = settings(*feeds, perpetuals=[PERP], min_sources=2, jump_hold_s=0.3)
+        async with venue(tmp_path, "consolidator", config=config) as v:
+
+            async def index():
+                return (await v.admin.marks([PERP]))[0].index_price
+
+            async def median():
+                return (await v.admin.consolidated_markets())[0].median_price
+
+            await list_perpetual(v.admin, fund="mm1")
+            await v.stop("consolidator")
+            await quote(a.client("mm1"), "69.9", "70.1")
+            await quote(b.client("mm1"), "66.9", "67.1")
+            await v.restart("consolidator")
+            await reaches(index, "70")
+
+            await b.client("mm1").mass_cancel()
+            await quote(a.client("mm1"), "49.9", "50.1")
+            await reaches(index, "")
+            await reaches(median, "50")
+            accept = Exctl(v.endpoint), "marks", "set", "--from-sources", "--yes"
+            assert "no index" in (await asyncio.to_thread(*accept, "XYZ", code=1)).stderr
+            await asyncio.to_thread(*accept, PERP)
+            assert await index() == "50"
 
 
 async def test_a_handler_that_fails_while_closing_does_not_lose_the_cancellation():
