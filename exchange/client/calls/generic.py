@@ -33,7 +33,8 @@ class GenericCalls(ServiceCalls):
             return await self._call_service(rpc, request)
         method = getattr(self._route.stub(rpc.service.name), rpc.name)
         key = "" if rpc.rules.read else _key_of(request) or rpc.name
-        attempt_s = self.timeout_s if rpc.rules.slow else 0.0
+        is_slow = rpc.rules.slow or getattr(request, "manual", False)  # it may value every account
+        attempt_s = self.timeout_s if is_slow else 0.0
         return (await self._command(method, request, key, attempt_s=attempt_s))[0]
 
     async def pages(self, request: Any, *, limit: int = 0) -> AsyncIterator[Any]:
