@@ -23,6 +23,6 @@ async def test_the_page_shows_distances_and_the_loss_at_a_move(tmp_path):
             await expect(page.get_by_role("row", name="400.00 400.00 105.00")).to_be_visible()
             await check_accessible(page)
             await page.screenshot(path=tmp_path / "risk.png")
-            await page.get_by_label("Symbols").fill("NOPE")
+            await page.get_by_role("textbox", name="Symbols").fill("NOPE")
             await page.get_by_role("button", name="Calculate").click()
             await expect(page.get_by_role("status").filter(has_text="NOPE")).to_be_visible()

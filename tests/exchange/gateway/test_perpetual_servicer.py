@@ -232,6 +232,7 @@ async def test_an_outside_index_liquidates_a_position(tmp_path):
             await v.admin.adjust_cash("fund", "fund", "USD", "100", reason="capital")
             await alice.set_leverage(PERP, 50, mode="isolated")
             await trade(alice, bob, 10, "100")
+            await bob.submit_order(PERP, "buy", 10, "97")
             await quote(out.client("mm1"), "96.9", "97.1")
             await eventually(lambda: alice.perpetual_income(kind="insurance"))
             assert (await alice.perpetual_account()).wallets[0].balance == "979"

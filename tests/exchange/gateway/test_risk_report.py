@@ -65,13 +65,12 @@ async def test_bad_requests_and_members_are_refused(tmp_path):
             ({"marks": [Mark(symbol="ABC", mark_price="9")], "move_bp": 1}, "either"),
         ):
             assert text in (await failure(v.admin.risk_report(**fields))).message
-        assert await refusal(v.client("alice").risk_report()) == "NOT_AN_OPERATOR"
+        assert await refusal(v.client("alice").risk_report()) == "OPERATOR_REQUIRED"
 
 
 @pytest.mark.parametrize("field", ["mark_price", "index_price"])
 async def test_a_far_price_shows_the_margin_calls(tmp_path, field):
     async with venue(tmp_path) as v:
-        await v.admin.set_edition("0.4")
         await v.admin.create_member("carl")
         await v.admin.adjust_cash("carl", "carl", "USD", "6000", reason="deposit")
         await v.admin.set_account_limits(
@@ -105,7 +104,8 @@ async def test_exctl_asks_before_a_far_price(tmp_path):
         for supposed in ("--move -30%", f"{PERP} --price 70"):
             assert "USD 1 3500 400 400 105 0 0" in await run(f"margin risk {supposed}")
         assert "-100 to 1000" in await run("margin risk --move 1e9", 2)
-        assert "no liquidation" in await run(f"marks set {PERP} --index 110")  # an older edition
+        await v.admin.set_edition("0.3")
+        assert "no liquidation" in await run(f"marks set {PERP} --index 110")
         await v.admin.set_edition("0.4")
         assert "liquidation" not in await run(f"marks set {PERP} --index 104.5")
         await run(f"marks set {PERP} --clear")

@@ -83,4 +83,10 @@ function Page() {
   </div>`;
 }
 
-export default { title: "Risk", group: "Administration", order: 42, permission: "VENUE_READ", Page };
+export default {
+  title: "Risk",
+  group: "Administration",
+  order: 42,
+  permission: "VENUE_READ",
+  Page,
+};
