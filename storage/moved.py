@@ -218,6 +218,7 @@ MOVED = {
     "exchange.feeds.native:NATIVE": "exchange.native.topics:FEEDS",
     "exchange.feeds.turns": "exchange.feeds.read_scheduler",
     "exchange.fix.native:NATIVE": "exchange.native.topics:FIX",
+    "exchange.feeds.members.forced_orders:FORCED_SOURCES": "exchange.model.orders.forced",
     "exchange.gateway.access": "exchange.rpc.access",
     "exchange.gateway.access.certificate_end": "exchange.rpc.access.certificate_expiry",
     "exchange.gateway.access.connection_end": "exchange.rpc.access.disconnect",

@@ -28,6 +28,7 @@ from cli.framework.suggestions import name_hint
 from cli.framework.times import MOMENT
 from cli.framework.units import RAW
 from cli.framework.verb import App, Verb, member_option, noun, with_app
+from exchange.model.orders.forced import forced_cause
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, MassCancelOutcome, OrderOutcome
@@ -314,6 +315,8 @@ def show(app: App, cl_ord_id: str, member: str | None, order_id: int | None, acc
         cells["stop"] = terms["stop"]
     if record.first_order_id not in {0, record.order.order_id}:
         cells["first_order"] = record.first_order_id
+    if cause := forced_cause(record.order):
+        terms["forced"] = cause
     app.output.record(more.pop("order") | more, cells | terms)
 
 

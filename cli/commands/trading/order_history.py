@@ -14,6 +14,7 @@ from cli.framework.scales import Scale
 from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, member_option, with_app
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.forced import forced_cause
 
 if TYPE_CHECKING:
     from exchange.api.v1.order_history_service_pb2 import FillRecord, LostActivity, OrderRecord
@@ -110,7 +111,10 @@ async def find_order(
 
 def _show(app: App, name: str, rows: list[Any], cells: Callable[[Any], dict[str, object]]) -> None:
     if app.output.is_table:
-        app.output.items(name, list(map(cells, rows)))
+        shown = list(map(cells, rows))
+        if not any(row.get("forced") for row in shown):
+            shown = [{key: row[key] for key in row if key != "forced"} for row in shown]
+        app.output.items(name, shown)
     else:
         app.output.rows(name, rows, {})
 
@@ -137,7 +141,8 @@ def history(app: App, /, member: str | None, executed: bool, **filters: Any) -> 
 
     def cells(record: OrderRecord) -> dict[str, object]:
         entered = record.order.entry_time.ToJsonString()
-        return order_cells(record) | {"account": record.order.account, "entered": entered}
+        more = {"entered": entered, "forced": forced_cause(record.order)}
+        return order_cells(record) | {"account": record.order.account, **more}
 
     _show(app, "orders", app.run(ask, member=member), cells)
 
@@ -178,6 +183,7 @@ def fills(app: App, /, member: str | None, **filters: Any) -> None:
             "currency": row.commission_currency or fill.display.currency,
             "liquidity": enum_name(row, "liquidity"),
             "time": row.transact_time.ToJsonString(),
+            "forced": forced_cause(row),
         }
 
     _show(app, "fills", app.run(ask, member=member), cells)

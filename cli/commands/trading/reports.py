@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from cli.framework.output import canceled_by, enum_name
 from cli.framework.scales import Scales
 from exchange.files.safe_text import key_values, quoted
+from exchange.model.orders.forced import forced_cause
 
 if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, MassCancelReport
@@ -34,7 +35,10 @@ def report_columns(scales: Scales) -> Any:
         "fee": lambda row: row.commission,
         "poss_dup": lambda row: "yes" if row.poss_dup else "",
         "text": lambda row: (
-            row.text or enum_name(row, "reject_reason") or enum_name(row, "cancel_reason")
+            row.text
+            or enum_name(row, "reject_reason")
+            or enum_name(row, "cancel_reason")
+            or forced_cause(row)
         ),
     }
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch, having
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import OrderState, Trade
 from exchange.model.market.dark import is_dark
 from exchange.model.money.margin import LiquidationOrdered
-
-FORCED_SOURCES = LIQUIDATION, DELEVERAGING = "liquidation", "adl"
-"""The `source` of such orders in a perpetual."""
+from exchange.model.orders.forced import DELEVERAGING, LIQUIDATION
 
 _ORDERED, _WITH_TRADES = kinds_of(LiquidationOrdered), kinds_of(LiquidationOrdered, Trade)
 
@@ -30,10 +29,10 @@ def forced_orders(batches: Sequence[EventBatch]) -> dict[int, str]:
     return found
 
 
-def perpetual_closings(batch: EventBatch) -> Iterator[OrderState]:
+def perpetual_closings(batch: EventBatch, directory: Directory) -> Iterator[OrderState]:
     """The forced orders in perpetuals that traded, each as of its last fill."""
     forced, last = forced_orders([batch]), {}
     for _, _, event in batch.of_kinds(_WITH_TRADES) if forced else ():
-        if isinstance(event, Trade):
+        if isinstance(event, Trade) and directory.perpetual(event.instrument_id):
             last.update({order.order_id: order for order in (event.buy, event.sell)})
-    return (order for key, order in last.items() if forced.get(key) == order.source)
+    return (order for key, order in last.items() if key in forced)

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import struct
 
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model.batches.excerpt import Excerpt
 from exchange.model.event import Accepted, Canceled, Expired, Trade, Triggered
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.wire.records import EVENT_KIND
 from exchange.native.topics import FEEDS as NATIVE
 

@@ -8,10 +8,10 @@ from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from exchange.engine.port import Engine
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model import event as e
 from exchange.model.enums import CancelReason
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import CASH_DECIMALS
 from exchange.services.reporting.job import Job, Listing
 from exchange.services.runtime.lookups import member_name

@@ -6,9 +6,9 @@ from collections import Counter, defaultdict
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model import event as e
 from exchange.model.enums import CancelReason, Phase
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting.activity import COUNTED_CANCELS

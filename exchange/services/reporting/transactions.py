@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import fields
 
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.event import OrderState, Trade
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.notation.decimals import decimal_text, parse_units
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import CASH_DECIMALS
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting import away_fills, content_rules, people

@@ -96,6 +96,8 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
             "Routed trades were made at the venue shown, through this exchange. "
             "The clearing house is the counterparty of all others."
         )
+    if any(row["forced"] for row in sections["Trades"]):
+        notes.append("The venue entered the orders marked liquidation or adl (auto-deleveraging).")
     if "Summary" in sections:
         title, notes = "Account statement", [*_STATEMENT_NOTES, *notes]
         if report.market.perpetuals:
@@ -141,7 +143,7 @@ def _trade(row: dict[str, Any], zone: str) -> dict[str, Cell]:
         "Trade\nStatus": (row["trade_id"], row["status"]),
         "Date\nTime": (row["trade_date"], f"{time:%H:%M:%S}"),
         "Instrument\nISIN": (row["symbol"], row["isin"]),
-        "Venue\nOrder": (row["venue"], row["order_type"].replace("_", " ")),
+        "Venue\nOrder": (row["venue"], row["forced"] or row["order_type"].replace("_", " ")),
         "Side\nCapacity": (row["side"], row["capacity"].replace("_", " ") or "not stated"),
         **_titled([row], _AMOUNTS)[0],
     }

@@ -15,6 +15,7 @@ from exchange.files.safe_text import csv_line
 from exchange.model.enums import AssetClass, OrderFlag, OrdType
 from exchange.model.notation.decimals import trimmed_text
 from exchange.services.clearing import fields
+from exchange.services.clearing.accounts.forced_trades import stored_cause
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import views
@@ -109,6 +110,7 @@ def _trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]
                 "order_type": OrdType(kind).name.lower() if kind else "",
                 "capacity": next(stated, capacity),
                 "gross_amount": gross,
+                "forced": stored_cause(flags),
             }
 
 
@@ -146,6 +148,7 @@ def _away_trades(report: Report, capacity: str) -> Iterator[dict[str, str | Deci
             "order_type": "limit",
             "capacity": capacity,
             "gross_amount": _padded(report, fill.currency, fill.gross),
+            "forced": "",
         }
 
 
@@ -242,7 +245,7 @@ def _balance(report: Report, unit: str, opening: int, closing: int) -> dict[str,
 def as_csv(sections: dict[str, Rows]) -> bytes:
     """One rectangular table, whose first column names the section."""
     columns = list(dict.fromkeys(name for rows in sections.values() if rows for name in rows[0]))
-    columns.sort(key=_LAST_COLUMNS.__contains__)
+    columns.sort(key=lambda name: (name == "forced", name in _LAST_COLUMNS))
     lines = [csv_line(["section", *columns])]
     lines += [
         csv_line([title, *map(row.get, columns)])

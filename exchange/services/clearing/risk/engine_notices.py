@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from exchange.feeds.members.forced_orders import DELEVERAGING
 from exchange.model.enums import KillScope
 from exchange.model.event import Trade
 from exchange.model.market.dark import is_dark
@@ -11,6 +10,7 @@ from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.risk import MarginCallStatus
 from exchange.model.money.risk_event import MarginCall
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.forced import DELEVERAGING
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.views import owner

@@ -26,10 +26,10 @@ from exchange.client import (
     UnavailableError,
 )
 from exchange.client.shards.arrivals import Arrivals
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.fix.codec import Message, timestamp
 from exchange.fix.session import State
 from exchange.fix.tags import Tag
+from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.store.shards import shard_number
@@ -472,7 +472,7 @@ class Executions:
         self.reporter.report(report)
 
     def _is_forced(self, report: pb.ExecutionReport) -> bool:
-        return report.source in FORCED_SOURCES and self.peer.config.forced_reports
+        return bool(forced_cause(report)) and self.peer.config.forced_reports
 
     def _on_refusal(self, report: pb.ExecutionReport, original: api.Order | None) -> None:
         peer, reason, text = self.peer, report.reject_reason, report.text

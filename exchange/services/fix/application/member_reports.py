@@ -17,7 +17,7 @@ from weakref import WeakValueDictionary
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import MassCancelReport
 from exchange.client import AsyncClient, ClientError, OverloadedError, UnavailableError
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.services.fix.application.peer import Login, Peer
 from exchange.services.fix.application.report_pages import Row, Stretch, stretches
 from exchange.services.runtime import Context, Shard

@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.feeds.members.forced_orders import FORCED_SOURCES
 from exchange.fix.codec import Field, clean, fields, timestamp
 from exchange.fix.layout import Kind, Step, Writer, writer
 from exchange.fix.session import FULL_ROUTE, reverse_route
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.orders.term_table import Unit
 from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application.naming import identity
@@ -203,7 +203,7 @@ class Reporter:
     def _send(self, order: OrderState, body: str) -> None:
         if order.tags:
             body = self._with_kept(order, body)
-        if order.source in FORCED_SOURCES and "\x0158=" not in body:
+        if order.source in FORCED_SOURCES and order.order_id and "\x0158=" not in body:
             body += fields((58, order.source.upper()))
         if self._has_details and "\x0132=" in body and (listed := self._instrument(order)):
             day = self._peer.listings.date(listed, order.transact_time.seconds)

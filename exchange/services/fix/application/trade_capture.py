@@ -13,6 +13,7 @@ from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix.codec import Field, Message, timestamp_ns
 from exchange.fix.tags import Tag
 from exchange.model.market.instrument import Instrument
+from exchange.model.orders.forced import forced_cause
 from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.fix.application.commands import end_of_day_ns
@@ -163,6 +164,7 @@ class TradeCapture(Desk):
         kept = self.peer.parties(report.tags, report.source, names_session=True)
         order: list[Field] = [(37, identity(report)), (11, report.cl_ord_id), *kept.secondary]
         account: list[Field] = [*kept.parties, (1, report.account), *commission(report)]
+        account.append((58, forced_cause(report).upper() or None))
         return order + account if self.peer.is_fix44 else account + order
 
 

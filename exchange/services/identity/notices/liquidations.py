@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from exchange.feeds.members.forced_orders import DELEVERAGING, LIQUIDATION, perpetual_closings
+from exchange.feeds.members.forced_orders import perpetual_closings
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import Side
+from exchange.model.orders.forced import DELEVERAGING, LIQUIDATION
 from exchange.services.identity.notices.outbox import MARGIN, Notice
 from exchange.services.runtime.lookups import account_names, price_text, qty_text
 
@@ -21,7 +22,7 @@ _WORDS = {
 def liquidation_notices(batch: EventBatch, directory: Directory) -> Iterator[tuple[int, Notice]]:
     """An account and its notice, for each position that a batch reduced by force."""
     closings = defaultdict(list)
-    for order in perpetual_closings(batch):
+    for order in perpetual_closings(batch, directory):
         closings[order.account_id, order.instrument_id, order.side, order.source].append(order)
     for (account_id, number, side, cause), orders in closings.items():
         qty, (subject, why) = sum(order.cum_qty for order in orders), _WORDS[cause]

@@ -27,7 +27,7 @@ ORDER = (
     "g=orderListId X=status i=orderId z=executedQty Z=cummulativeQuoteQty Q=origQuoteOrderQty "
     "T=transactTime"
 )
-OPTIONAL = {"d": "trailingDelta", "j": "strategyId", "J": "strategyType"}
+OPTIONAL = {"d": "trailingDelta", "j": "strategyId", "J": "strategyType", "forced": "forced"}
 FILL = "l=qty L=price n=commission N=commissionAsset m=isMaker Y=quoteQty"
 LIST = (
     "g=orderListId c=contingencyType l=listStatusType L=listOrderStatus C=listClientOrderId "

@@ -13,6 +13,7 @@ from exchange.model.enums import (
     StpMode,
     TimeInForce,
 )
+from exchange.model.orders.forced import forced_cause
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.market.account_views import client_order_id
@@ -61,6 +62,11 @@ def status_name(pair: Pair, row: Row, cancel_reason: int) -> str:
     return "EXPIRED" if is_remainder else "CANCELED"
 
 
+def forced_field(row: Row) -> Json:
+    """This venue's addition to the orders that it entered itself, and to their fills."""
+    return {"forced": cause.upper()} if (cause := forced_cause(row)) else {}
+
+
 def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
     """An order, with the fields of all order responses. A report has its own `cancel_reason`."""
     style, terms, tags = pair.style, row.terms, read_tags(row.tags)
@@ -101,6 +107,7 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "origQuoteOrderQty": style.amount(terms.cash_qty),
         "workingTime": -1 if is_waiting and style.is_strict else since,
         **more,
+        **forced_field(row),
     }
 
 
@@ -140,4 +147,5 @@ def fill_fields(pair: Pair, report: ExecutionReport) -> Json:
         "isBuyer": report.side == api.SIDE_BUY,
         "isMaker": report.liquidity == api.LIQUIDITY_MAKER,
         "isBestMatch": True,
+        **forced_field(report),
     }

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from enum import IntEnum
 from typing import Annotated
 
+import msgspec
+
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.client import messages
 from exchange.model.enums import (
@@ -18,6 +20,7 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.orders import term_table
+from exchange.model.orders.forced import forced_cause
 from exchange.services.web.decoding import View, one_of
 from exchange.services.web.market.generated import ShownTerms
 from exchange.services.web.market.units import Market, Markets, stamp_text
@@ -25,6 +28,9 @@ from exchange.services.web.market.units import Market, Markets, stamp_text
 SideName = Annotated[str, one_of(Side)]
 TypeName = Annotated[str, one_of(OrdType)]
 LifetimeName = Annotated[str, one_of(TimeInForce)]
+Forced = Annotated[
+    str, msgspec.Meta(description="LIQUIDATION or ADL, if the venue entered the order.")
+]
 
 FLAGS = {flag.rest: flag.bit.value for flag in term_table.FLAGS if flag.rest}
 _NO_TERMS = ShownTerms()
@@ -58,6 +64,7 @@ class Fill(View):
     liquidity: str | None
     time: str | None
     first_order_id: str | None = None
+    forced: Forced | None = None
 
 
 class Order(ShownTerms):
@@ -84,6 +91,7 @@ class Order(ShownTerms):
     reject_reason: str | None = None
     detail: str = ""
     first_order_id: str | None = None
+    forced: Forced | None = None
 
 
 class Balance(View):
@@ -168,6 +176,7 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
         updated_at=stamp_text(row.transact_time),
         expires_at=stamp_text(row.expire_time),
         first_order_id=str(row.first_order_id) if row.first_order_id else None,
+        forced=forced_cause(row).upper() or None,
     )
     if isinstance(row, messages.Order):
         order.created_at = stamp_text(row.entry_time)
@@ -227,6 +236,7 @@ def fill_view(market: Market, report: messages.ExecutionReport) -> Fill:
         liquidity=LIQUIDITY.get(report.liquidity),
         time=stamp_text(report.transact_time),
         first_order_id=str(report.first_order_id) if report.first_order_id else None,
+        forced=forced_cause(report).upper() or None,
     )
 
 

@@ -50,3 +50,5 @@ async def perpetuals(fix, venue):
     await set_index(admin, "70", symbol)
     await fix.expect("150=0|58=LIQUIDATION|54=2|38=10")
     await fix.expect("150=F|58=LIQUIDATION|39=2|31=76")
+    await fix.ask("35=AD|568=t|569=1|55=@", "35=AQ|749=0")
+    assert [(await fix.expect("35=AE")).get(58) for _ in range(2)] == [None, "LIQUIDATION"]

@@ -135,6 +135,8 @@ async def test_market_streams_and_deleveraging(rig):
     assert [x["orderId"] for x in await dealer.get("forceOrders", autoCloseType="ADL")] == [
         fill["i"]
     ]
+    marks = [x.get("forced") for x in await dealer.get("userTrades", symbol=ETH)]
+    assert (fill["forced"], marks) == ("ADL", [None, "ADL"])
     for path in ("trades", "aggTrades"):
         (only,) = await dealer.get(path, symbol=ETH, limit=1)
         assert "3000.00000000" in only.values()
@@ -189,6 +191,7 @@ async def test_refusals_have_the_codes_of_the_futures_api(rig):
     for code, text, answer in [
         (-1121, "ETHBTC", await bid(1, symbol="ETHBTC")),
         (-4061, "hedge", await bid(2900, positionSide="LONG")),
+        (-4015, "autoclose-1", await bid(2900, newClientOrderId="autoclose-1")),
         (-4120, "algoOrder", await bid(2900, type="STOP", stopPrice=1)),
         (-4014, "tick", await bid("2900.0001")),
         (-5022, "POST_ONLY", await bid(3000, timeInForce="GTX")),

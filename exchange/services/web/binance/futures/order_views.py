@@ -10,6 +10,7 @@ from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client.messages import Order
 from exchange.model.enums import OrderFlag, OrdType
 from exchange.model.notation.decimals import decimal_text
+from exchange.model.orders.forced import LIQUIDATION, forced_cause
 from exchange.services.web.binance import order_shapes
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.order_shapes import STP_NAMES
@@ -27,6 +28,7 @@ ALGO_NAMES: dict[int, str] = {own: name for name, own in ALGO_TYPES.items()}
 ALGO_NAMES[OrdType.TRAILING_STOP_LIMIT] = "STOP"
 LIFETIMES = ("GTC", "IOC", "FOK", "GTX", "GTD")
 PERCENT_DECIMALS = 2
+FORCED_NAMES = ("autoclose-", "adl_autoclose")
 AS_IN_SPOT = ("symbol", "orderId", "price", "origQty", "executedQty", "side", "stopPrice")
 AS_IN_ORDERS = (
     *("symbol", "side", "positionSide", "timeInForce", "price", "selfTradePreventionMode"),
@@ -48,10 +50,10 @@ def is_released(row: Order) -> bool:
 
 def _client_id(row: Row, present: str) -> str:
     """Clients recognise forced orders by Binance's names for them."""
-    if (tags := read_tags(row.tags)).kind in FUTURES_KINDS:
-        return tags.name
-    forced = {"liquidation": f"autoclose-{row.order_id}", "adl": "adl_autoclose"}
-    return forced.get(row.source, present)
+    if cause := forced_cause(row):
+        return f"autoclose-{row.order_id}" if cause == LIQUIDATION else "adl_autoclose"
+    name = tags.name if (tags := read_tags(row.tags)).kind in FUTURES_KINDS else present
+    return f"own-{name}" if name.startswith(FORCED_NAMES) else name
 
 
 def order_view(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
@@ -81,6 +83,7 @@ def order_view(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "goodTillDate": style.time(row.expire_time.ToNanoseconds()),
         "time": spot.get("time", updated),
         "updateTime": updated,
+        **order_shapes.forced_field(row),
     }
 
 

@@ -15,6 +15,7 @@ from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
 from exchange.model.notation.decimals import INT64_MAX
 from exchange.model.notation.spelling import one_of
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import history
@@ -26,7 +27,7 @@ from exchange.services.web.binance.futures.order_views import (
     order_view,
     stored_algo_view,
 )
-from exchange.services.web.binance.order_shapes import fill_fields
+from exchange.services.web.binance.order_shapes import fill_fields, forced_field
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import Window
 from exchange.services.web.decoding import Limit, Name
@@ -124,7 +125,7 @@ async def all_algo_orders(call: Caller, params: AlgoOrders) -> list[Json]:
 @endpoint("GET /fapi/v1/forceOrders", "", Permission.ACCOUNT_READ)
 async def forced_orders(call: Caller, params: ForcedOrders) -> list[Json]:
     """The orders with which the venue has reduced the account's positions."""
-    sources = {params.auto_close_type.lower()} if params.auto_close_type else {"liquidation", "adl"}
+    sources = {params.auto_close_type.lower()} if params.auto_close_type else {*FORCED_SOURCES}
     rows = await _orders(call, params, lambda row: row.source in sources, executed_only=True)
     return [order_view(pair, row.order, row.cancel_reason) for pair, row in rows]
 
@@ -193,6 +194,7 @@ def _fill(pair: Pair, report: ExecutionReport) -> Json:
         "buyer": spot["isBuyer"],
         "maker": spot["isMaker"],
         "marginAsset": pair.instrument.currency,
+        **forced_field(report),
     }
 
 

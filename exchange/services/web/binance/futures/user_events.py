@@ -9,6 +9,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.client.messages import ExecutionReport
 from exchange.model.money.perpetual import LeverageChanged, MarginMoved, PaymentCause
 from exchange.model.money.risk_event import VariationSettled
+from exchange.model.orders.forced import LIQUIDATION
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime.shard import while_up
 from exchange.services.web.binance.endpoints import Caller, Json
@@ -17,7 +18,7 @@ from exchange.services.web.binance.futures.order_views import algo_view, is_algo
 from exchange.services.web.binance.futures.records import Profits, realised
 from exchange.services.web.binance.movements import FuturesChange, Movement
 from exchange.services.web.binance.order_events import EXECUTIONS, OrderEvents, orders_at_start
-from exchange.services.web.binance.order_shapes import fill_fields
+from exchange.services.web.binance.order_shapes import fill_fields, forced_field
 from exchange.services.web.binance.pairs import Pair, Style
 from exchange.services.web.binance.shapes import Updates, abbreviated
 from exchange.services.web.market.account_views import new_reports
@@ -130,10 +131,10 @@ def _order_events(
     if is_working:
         order = abbreviated(order_view(pair, report), ORDER)
         kind = EXECUTIONS[report.exec_type].replace("REPLACED", "AMENDMENT")
-        order |= abbreviated(fill_fields(pair, report), FILL)
+        order |= abbreviated(fill_fields(pair, report), FILL) | forced_field(report)
         order["x"] = order["X"].removesuffix("_IN_MATCH") if kind == "CANCELED" else kind
         order["rp"] = style.amount(profits.get((report.trade_id, report.side), ""))
-        if report.source == "liquidation" and report.trade_id:  # clients count each such event
+        if report.source == LIQUIDATION and report.trade_id:  # clients count each such event
             order["o"] = "LIQUIDATION"
         events.append(_event(style, "ORDER_TRADE_UPDATE", ts_ns, o=order))
     if is_algo(report) and (is_release or not is_working or not report.leaves_qty):

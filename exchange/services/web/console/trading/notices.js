@@ -1,9 +1,9 @@
 // Tell the user what became of an order.
 import { format, subscribe, toast, useEffect } from "../kit.js";
 import { useChosenAccount } from "./account.js";
+import { FORCED } from "./order-terms.js";
 
 const OWN_DOING = ["REQUESTED", "MASS_CANCEL"];
-const FORCED = { LIQ: "Liquidation", ADL: "Deleveraging" };
 const AVERAGE_DIGITS = 8;
 
 /** A state that both the answer and the stream report is shown once. */
@@ -16,7 +16,7 @@ export function announce(order) {
     averagePrice &&
       `${format.number(filledQuantity)} at ${format.number(Number(averagePrice).toPrecision(AVERAGE_DIGITS))}`,
   ];
-  const forced = FORCED[/^(LIQ|ADL)-\d+$/.exec(order.clientOrderId)?.[1]];
+  const forced = FORCED[order.forced];
   toast(
     `${forced ? `${forced}. ` : ""}${format.words(side)} ${format.number(quantity)} ${symbol}: ${parts.filter(Boolean).join(", ")}`,
     cancelReason || forced ? "warn" : "info",

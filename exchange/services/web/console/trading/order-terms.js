@@ -9,6 +9,7 @@ export const AMENDABLE_TERMS = {
   pegLimit: "Peg limit",
   displayQuantity: "Display size",
 };
+export const FORCED = { LIQUIDATION: "Liquidation", ADL: "Deleveraging" };
 const NUMBERS = { ...AMENDABLE_TERMS, minQuantity: "Minimum fill", cashAmount: "Amount" };
 const FLAGS = {
   parentClientOrderId: "Exit",
@@ -28,6 +29,7 @@ const FLAGS = {
 function termsOf(order) {
   const present = (labels) => Object.entries(labels).filter(([name]) => order[name]);
   const terms = [
+    FORCED[order.forced],
     order.peg && `${format.words(order.peg)} peg`,
     ...present(NUMBERS).map(([name, label]) => `${label} ${format.number(order[name])}`),
     ...present(FLAGS).map(([, label]) => label),
