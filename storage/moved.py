@@ -310,6 +310,9 @@ MOVED = {
     "exchange.services.history.reading": "exchange.services.runtime.history_reading",
     "exchange.services.history.replay": "exchange.services.marketdata.replay",
     "exchange.services.history.tables": "exchange.services.runtime.history.tables",
+    "exchange.services.identity.notices.margin_calls:SUBJECTS": (
+        "exchange.feeds.members.margin_alerts"
+    ),
     "exchange.services.identity.kyc.name_index:MATCHES_MAX": ".screening",
     "exchange.services.identity.kyc.servicer:FIELD_CHARS_MAX NOTE_CHARS_MAX": ".checks",
     "exchange.services.identity.kyc.servicer:NAMES_MAX": "exchange.files.sanctions",
@@ -345,6 +348,9 @@ MOVED = {
     "exchange.services.web.binance.market_data:book_ticker day_ticker price_ticker": ".tickers",
     "exchange.services.web.binance.market_data:exchange_info ping server_time": ".exchange_info",
     "exchange.services.web.binance.market_data:system_status": ".exchange_info",
+    "exchange.services.web.binance.movements:RETRY_S log": (
+        "exchange.services.runtime.peers.live_events"
+    ),
     "exchange.services.web.binance.order_lists:LEGS_WITHIN_S PAGE Records SEARCHED_MAX legs_of": (
         "exchange.services.web.trading.orders"
     ),

@@ -75,9 +75,13 @@ async def test_a_trader_funds_a_wallet_opens_a_position_and_is_liquidated(tmp_pa
             await expect(figure(page, "Open interest")).to_have_text("10")
             await check_accessible(page)
 
+            await set_index(rig.admin, "91")
+            await expect(page.get_by_text("Margin warning. Account alice has")).to_be_visible()
             await rig.client("bob").submit_order(PERP, "buy", 10, "89")
             await set_index(rig.admin, "89")
             await expect(page.get_by_text(f"Liquidation. Sell 10 {PERP}")).to_be_visible()
+            await tab(page, "Fills")
+            await expect(rows(page, "Fills").first).to_contain_text("Liquidation")
             await tab(page, "Income")
             await expect(rows(page, "Income")).to_contain_text(
                 ["Liquidation fee-4.45 USD", "Realised P&L-110.00 USD", "Transfer1,000.00 USD"]

@@ -1,4 +1,4 @@
-"""Runaway alerts and forced liquidations in words, for the member and for operators."""
+"""Runaway alerts, margin warnings and liquidations in words, for the member and for operators."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from exchange.feeds.members.margin_alerts import margin_alert
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import KillScope
 from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
 from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.perpetual import MarginWarning
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS, NS_PER_S
 
@@ -27,8 +29,9 @@ ALARM_NS = 60 * NS_PER_S
 """How long a runaway warning keeps the operators' alarm raised."""
 
 WARNING, TRIP, LIQUIDATION = "runaway_warning", "runaway_trip", "liquidation"
+MARGIN_WARNING = "margin_warning"
 
-_NOTICED = kinds_of(RunawayAlert, LiquidationOrdered)
+_NOTICED = kinds_of(RunawayAlert, LiquidationOrdered, MarginWarning)
 
 
 class RiskNotice(NamedTuple):
@@ -69,6 +72,12 @@ def risk_notice(
     return RiskNotice(seq, ts_ns, LIQUIDATION, *ids, *names, text, symbol, event.order_id)
 
 
+def _warning_notice(event: MarginWarning, seq: int, ts_ns: int, directory: Directory) -> RiskNotice:
+    alert, account = margin_alert(event, directory), directory.account(event.account_id)
+    whose = (account.member_id if account else 0, event.account_id, alert.member, alert.account)
+    return RiskNotice(seq, ts_ns, MARGIN_WARNING, *whose, alert.text, alert.data["symbol"])
+
+
 def _alert_text(alert: RunawayAlert) -> str:
     measure = RunawayMeasure(alert.measure)
     figures = f"{alert.value} of {alert.limit}"
@@ -97,7 +106,10 @@ class RiskNotices:
         if not batch.kinds & _NOTICED.mask:
             return
         for seq, _, event in batch.of_kinds(_NOTICED):
-            if isinstance(event, RunawayAlert | LiquidationOrdered):
+            if isinstance(event, MarginWarning):
+                notice = _warning_notice(event, seq, batch.head.ts_ns, self._directory)
+                self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
+            elif isinstance(event, RunawayAlert | LiquidationOrdered):
                 notice = risk_notice(event, seq, batch.head.ts_ns, self._directory)
                 self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
                 known = self._alarming.get(_target(notice))

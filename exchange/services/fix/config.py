@@ -92,8 +92,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             rejected. Otherwise the instruction stays.
         routing_ids: answers to order requests reverse SenderSubID, OnBehalfOfCompID and the like.
         fill_details: fills carry TradeDate, Currency and LastMkt.
-        forced_reports: order sessions also get the member's liquidation and deleveraging orders in
-            perpetuals. Drop copies always do.
+        forced_reports: order sessions also get the member's liquidation and deleveraging orders,
+            margin calls and warnings. Drop copies always do.
         time_precision: of SendingTime and TransactTime.
         order_age_max_s: an order request that is older when it would reach the exchange is
             rejected as stale. Keep it within the exchange's retry horizon.

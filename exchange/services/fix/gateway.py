@@ -24,6 +24,7 @@ from exchange.services.fix.config import Config, SessionConfig
 from exchange.services.fix.schedule import Schedule
 from exchange.services.fix.store import OUTDATED, TOO_LOW, SessionStore, StoredJournal
 from exchange.services.runtime import Context, Permission, Principal, Shard, require
+from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 PRUNE_EVERY_S = 3600
 STAFF = "staff:"
@@ -46,6 +47,7 @@ class Gateway:
         )
         self._listings = Listings(ctx)
         self._members = MemberReports(ctx)
+        self._margins = MarginFeed(ctx)
         sessions = Gauge("lockstep_fix_sessions", "FIX sessions logged on.", registry=ctx.metrics)
         sessions.set_function(lambda: len(self.acceptor.connections))
         self._logons = Counter("lockstep_fix_logons", "FIX logons admitted.", registry=ctx.metrics)
@@ -110,7 +112,7 @@ class Gateway:
         """The application of an admitted session."""
         journal = cast("StoredJournal", session.journal)
         peer = Peer(self._ctx, user, session, connection, journal, listings=self._listings)
-        return Dispatcher(peer, self._members)
+        return Dispatcher(peer, self._members, self._margins)
 
     async def prune(self) -> None:
         """Delete old messages for as long as the service runs."""

@@ -14,6 +14,7 @@ from exchange.client import AsyncClient
 from exchange.errors import ClientFault, invalid
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
 from exchange.services.runtime.ipc.shared_memory import Counts
+from exchange.services.runtime.peers.margin_feed import MarginFeed
 from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.config import Config
 from exchange.services.web.market.monitor import Monitor
@@ -43,6 +44,7 @@ class Gateway:
         self.markets, self.rules = Markets(ctx), Rules()
         self.monitors = {shard: Monitor(ctx, shard) for shard in ctx.shards}
         self.orders = OrderEntry(ctx, self._observe)
+        self.margins = MarginFeed(ctx)
         self.counts = ctx.copies.counts if ctx.copies else Counts()
         self.hub = Hub(ctx, list(self.monitors.values()), self.counts)
         self.reads = RateLimit(ctx.config.read_rate, ctx.copies.buckets if ctx.copies else None)

@@ -7,6 +7,7 @@ from exchange.model.event import Trade
 from exchange.model.market.dark import is_dark
 from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
 from exchange.model.money.margin import LiquidationOrdered
+from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk import MarginCallStatus
 from exchange.model.money.risk_event import MarginCall
 from exchange.model.notation.price_scale import PriceScale
@@ -17,22 +18,28 @@ from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import time_text
 
 
-def relay(books: Books, event: MarginCall | LiquidationOrdered | RunawayAlert) -> None:
+def relay(
+    books: Books, event: MarginCall | MarginWarning | LiquidationOrdered | RunawayAlert
+) -> None:
     """Queue the notice of an event."""
     if isinstance(event, RunawayAlert):
         _relay_alert(books, event)
         return
     market = books.market
+    least = event.maintenance if isinstance(event, MarginWarning) else event.requirement
     data = {
         **owner(market, event.account_id),
         "equity": text(event.equity),
-        "requirement": text(event.requirement),
+        "requirement": text(least),
         "currency": event.currency,
         "time": time_text(books.now_ns),
     }
     if isinstance(event, MarginCall):
         kind = MarginCallStatus(event.status).name.lower()
         data["deadline"] = time_text(event.deadline_ts_ns) if event.deadline_ts_ns else ""
+    elif isinstance(event, MarginWarning):
+        kind, data["symbol"] = "warning", market.name(f"#{event.instrument_id}")
+        data["mode"] = "isolated" if event.is_isolated else "cross"
     else:
         kind, unit = "forced_order", f"#{event.instrument_id}"
         data |= {

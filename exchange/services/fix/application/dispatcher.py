@@ -14,7 +14,7 @@ from exchange.fix.tags import Tag
 from exchange.services.fix.application.margin_requests import MarginRequests
 from exchange.services.fix.application.market_data import MarketData
 from exchange.services.fix.application.member_reports import MemberReports
-from exchange.services.fix.application.news import send_news
+from exchange.services.fix.application.news import send_margin_news, send_news
 from exchange.services.fix.application.order_entry import OrderEntry
 from exchange.services.fix.application.order_status import OrderStatus
 from exchange.services.fix.application.parent_orders import ParentOrders
@@ -25,6 +25,7 @@ from exchange.services.fix.application.staleness import age_of
 from exchange.services.fix.application.trade_capture import TradeCapture
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.runtime import Permission, require
+from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 QUEUED_BYTES_MAX = 256 * 1024
 """With more requests queued, the gateway stops reading the socket."""
@@ -39,8 +40,8 @@ _POSS_DUP, _POSS_RESEND = Tag.PossDupFlag.value, 97
 class Dispatcher:
     """See the module docstring."""
 
-    def __init__(self, peer: Peer, members: MemberReports) -> None:
-        self._peer = peer
+    def __init__(self, peer: Peer, members: MemberReports, margins: MarginFeed) -> None:
+        self._peer, self._margins = peer, margins
         self._orders = orders = OrderEntry(peer, members.of(peer.login))
         self._parents = ParentOrders(peer, orders.naming)
         self._is_idle = False
@@ -135,6 +136,8 @@ class Dispatcher:
         try:
             worker = peer.spawn(self._work())
             peer.spawn(send_news(peer))
+            if peer.config.forced_reports or peer.login.drop_copy:
+                peer.spawn(send_margin_news(peer, self._margins))
             if peer.login.window:
                 peer.spawn(self._close_at(peer.login.window[1]))
             await peer.connection.closed.wait()

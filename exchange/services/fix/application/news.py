@@ -1,10 +1,12 @@
-"""The venue's announcements as News (B)."""
+"""The venue's announcements, and margin calls and warnings, as News (B)."""
 
 from __future__ import annotations
 
+from exchange.feeds.members.margin_alerts import MarginAlert
 from exchange.model.units import NS_PER_S
 from exchange.services.fix.application.peer import Peer
 from exchange.services.runtime.peers.announcements import Announcement, watch_announcements
+from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 
 async def send_news(peer: Peer) -> None:
@@ -19,3 +21,18 @@ async def send_news(peer: Peer) -> None:
                 head = (42, published), (61, int(one.urgent)), (148, one.headline), (33, len(lines))
                 peer.send("B", *head, *((58, line) for line in lines), resend=False)
         sent = found
+
+
+async def send_margin_news(peer: Peer, feed: MarginFeed) -> None:
+    """Send the alerts of the session's accounts while it is logged on. A late one would mislead."""
+
+    def send(alert: MarginAlert, ts_ns: int) -> None:
+        figures = {"account": alert.account, **alert.data}
+        line = " ".join(f"{name}={value}" for name, value in figures.items())
+        head = (42, peer.timestamp(ts_ns)), (61, int(alert.kind != "MET")), (148, alert.subject)
+        peer.send("B", *head, (33, 2), (58, alert.text), (58, line), resend=False)
+
+    principal = peer.login.principal
+    await peer.connection.logged_on.wait()
+    with feed.listening(peer.login.copied_member or principal.member, principal.account, send):
+        await peer.connection.closed.wait()

@@ -16,6 +16,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.payments import FUNDING_OPERATOR, REFUND
+from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk_event import CashAdjusted, MarginCall
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
@@ -47,7 +48,11 @@ async def monitor_transfers(ctx: Context[Config], store: Store, outbox: Outbox) 
 async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Outbox) -> None:
     number, stored = shard.number, store.positions
     kinds = kinds_of(
-        CashAdjusted, MarginCall, LiquidationOrdered, *([] if number else [RecordChanged])
+        CashAdjusted,
+        MarginCall,
+        MarginWarning,
+        LiquidationOrdered,
+        *([] if number else [RecordChanged]),
     )
 
     def save(page: Page, changes: list[dict[str, Any]], db: sa.Connection) -> None:

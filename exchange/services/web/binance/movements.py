@@ -2,32 +2,28 @@
 
 from __future__ import annotations
 
-import asyncio
-import logging
 from collections import defaultdict, deque
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from exchange.client import ClientError, SeqNotAvailableError
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import OrderState, Trade
 from exchange.model.money.margin import LiquidationOrdered
-from exchange.model.money.perpetual import LeverageChanged, MarginMoved
+from exchange.model.money.perpetual import LeverageChanged, MarginMoved, MarginWarning
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, VariationSettled
+from exchange.model.orders.forced import LIQUIDATION
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.services.runtime import Context, Shard
+from exchange.services.runtime.peers.live_events import follow_live
 
 SpotChange = CashAdjusted | PositionAdjusted | MarginMoved
-FuturesChange = VariationSettled | MarginMoved | LeverageChanged
+FuturesChange = VariationSettled | MarginMoved | LeverageChanged | MarginWarning
 Change = TypeVar("Change")
 
-RETRY_S = 1.0
 EVERYONE = 0
 _TRADES = kinds_of(Trade)
-
-log = logging.getLogger("lockstep.web")
 
 
 class Movement(NamedTuple, Generic[Change]):
@@ -59,7 +55,7 @@ class Movements(Generic[Change]):
         if not self._is_following:
             self._is_following = True
             for shard, seq in after.items():
-                self._ctx.spawn(self._follow(shard, seq))
+                self._ctx.spawn(follow_live(shard, seq, self._kinds, self._take))
         handle, reader = object(), _Reader(after, deque())
         self._readers[account_id][handle] = reader
         try:
@@ -68,23 +64,6 @@ class Movements(Generic[Change]):
             del self._readers[account_id][handle]
             if not self._readers[account_id]:
                 del self._readers[account_id]
-
-    async def _follow(self, shard: Shard, seq: int) -> None:
-        while True:
-            try:
-                if not seq:
-                    await shard.sync()
-                    seq = shard.directory_position.seq
-                async with shard.client.events(seq, kinds=self._kinds) as pages:
-                    async for page in pages:
-                        for batch in page.batches:
-                            self._take(shard, batch)
-                        seq = page.position.seq
-            except ClientError as error:
-                log.info("balance updates are interrupted: %s", error)
-                if isinstance(error, SeqNotAvailableError):  # after a fork, go on from the present
-                    seq = 0
-            await asyncio.sleep(RETRY_S)
 
     def _take(self, shard: Shard, batch: EventBatch) -> None:
         event: Any
@@ -112,7 +91,7 @@ class Liquidations(Movements[tuple[OrderState, int, int]]):
         trade: Any
         for seq, _, trade in batch.of_kinds(_TRADES):
             for order in (trade.buy, trade.sell):
-                if order.source == "liquidation":
+                if order.source == LIQUIDATION:
                     fill, symbol = (
                         (order, trade.price, trade.qty),
                         shard.directory.symbol(trade.instrument_id),

@@ -225,6 +225,8 @@ async def test_a_forced_close_of_a_perpetual_is_mailed(v, index, subject, price)
     for member, account, side in (("alice", v.name, "buy"), ("bob", "", "sell")):
         await fund(v.admin, member, "100", account=account)
         await v.client(member).submit_order(PERP, side, 10, "100", account=account)
+    await set_index(v.admin, "95")
+    assert "Liquidation begins below 47.5" in await v.mail.take(EMAIL, "Margin warning")
     await set_index(v.admin, index)
     assert f"sold 10 {PERP} at {price}" in await v.mail.take(EMAIL, f"Position {subject}")
 

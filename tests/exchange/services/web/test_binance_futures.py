@@ -156,6 +156,19 @@ async def test_market_streams_and_deleveraging(rig):
     assert sum(float(row["income"]) for row in await rig.trader.get("income")) == 0
 
 
+@pytest.mark.slow
+async def test_a_margin_call_has_binances_fields(rig):
+    socket = await user_stream(rig.trader)
+    await rig.trader.transfer(1)
+    await event(socket, "ACCOUNT_UPDATE")
+    await set_index(rig.admin, "2050", ETH_PERP)
+    call = await socket.next(lambda x: x["e"] == "MARGIN_CALL")
+    (row,) = call["p"]
+    assert (set(call), float(call["cw"]), len(row)) == ({"e", "E", "cw", "p"}, 999.5, 8)
+    assert pick(row, "s ps mt") == [ETH, "BOTH", "CROSSED"]
+    assert numbers(row, "pa iw mp up mm") == [1, 0, 2050, -950, 8.2]
+
+
 async def test_a_countdown_cancels_only_the_own_orders_in_the_book(rig):
     trader, socket = rig.trader, await user_stream(rig.trader)
     countdown = partial(trader.post, "countdownCancelAll", symbol=ETH)

@@ -6,8 +6,9 @@ import time
 from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1.perpetual_service_pb2 import MARGIN_MODE_CROSS
 from exchange.client.messages import ExecutionReport
-from exchange.model.money.perpetual import LeverageChanged, MarginMoved, PaymentCause
+from exchange.model.money.perpetual import LeverageChanged, MarginMoved, MarginWarning, PaymentCause
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.orders.forced import LIQUIDATION
 from exchange.rpc.translate.money import cash_text
@@ -47,6 +48,10 @@ POSITION = (
     "s=symbol pa=positionAmt ep=entryPrice bep=breakEvenPrice up=unrealizedProfit mt=marginType "
     "iw=isolatedWallet ps=positionSide"
 )
+AT_RISK = (
+    "s=symbol ps=positionSide pa=positionAmt iw=isolatedWallet mp=markPrice up=unrealizedProfit "
+    "mm=maintMargin"
+)
 
 
 class _Cause(NamedTuple):
@@ -81,7 +86,9 @@ async def updates(call: Caller, topic: Topic) -> Updates:
                 events += _order_events(pair, report, known.working_ns, profits)
             while movements:
                 movement = movements.popleft()
-                if moved := await call.pairs.served(movement.symbol):
+                if isinstance(movement.change, MarginWarning):
+                    events += await _margin_calls(call, movement.change, movement.symbol)
+                elif moved := await call.pairs.served(movement.symbol):
                     events += _setting_events(moved, movement)
                     causes += _causes(movement)
             if causes and (changes := await _account_events(call, topic, causes)) is not None:
@@ -142,6 +149,26 @@ def _order_events(
         algo["tt"] = style.time(working_ns)
         events.insert(0, _event(style, "ALGO_UPDATE", ts_ns, o=algo))
     return events
+
+
+async def _margin_calls(call: Caller, warning: MarginWarning, symbol: str) -> list[Json]:
+    """The event with a pool's present positions, unless they are closed by now."""
+    shard = call.ctx.shard_of(symbol)  # each has its own wallets
+    state = await shard.if_up(
+        shard.client.perpetual_account(account_of(call), member=call.member())
+    )
+    if state is None:
+        return []
+    mode, rows = "ISOLATED" if warning.is_isolated else "CROSSED", []
+    for row in state.positions:
+        is_in_wallet = row.mode == MARGIN_MODE_CROSS and row.currency == warning.currency
+        is_in_pool = row.symbol == symbol if warning.is_isolated else is_in_wallet
+        if is_in_pool and row.qty != "0" and (pair := await call.pairs.served(row.symbol)):
+            rows.append(abbreviated(position_view(pair, row), AT_RISK) | {"mt": mode})
+    event: Json = {"e": "MARGIN_CALL", "E": call.style.now()}
+    if not warning.is_isolated:
+        event["cw"] = asset_view(call.style, state, warning.currency)["crossWalletBalance"]
+    return [event | {"p": rows}] if rows else []
 
 
 def _setting_events(pair: Pair, movement: Movement[FuturesChange]) -> list[Json]:

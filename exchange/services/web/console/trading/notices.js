@@ -1,4 +1,4 @@
-// Tell the user what became of an order.
+// Tell the user what became of an order, and of margin calls and warnings.
 import { format, subscribe, toast, useEffect } from "../kit.js";
 import { useChosenAccount } from "./account.js";
 import { FORCED } from "./order-terms.js";
@@ -43,5 +43,13 @@ export function useOrderNotices(me) {
     return subscribe({ channel: "executions" }, ({ data }) =>
       data.filter(({ order }) => order?.account === account).forEach(announceExecution),
     );
+  }, [mayRead, account]);
+  useEffect(() => {
+    if (!mayRead) return;
+    return subscribe({ channel: "margin" }, ({ type, data }) => {
+      if (type === "snapshot") return;
+      for (const { kind, title, text } of data.filter((row) => row.account === account))
+        toast(`${title}. ${text}`, kind === "MET" ? "info" : "warn");
+    });
   }, [mayRead, account]);
 }
