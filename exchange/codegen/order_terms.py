@@ -28,7 +28,7 @@ _OTHER_OPTIONS = """account cacert capacity cert cl_ord_id context endpoints exp
 key member operator ord_type order_id orig_cl_ord_id output price qty route shard side stp symbol
 tif timeout token_file trigger type units"""
 _OTHER_FIELDS = """account average_price cancel_reason client_order_id created_at detail expires_at
-filled_quantity fills first_order_id order_id order_type price quantity reject_reason
+filled_quantity fills first_order_id forced order_id order_type price quantity reject_reason
 remaining_quantity self_trade_prevention side status symbol time_in_force trail_basis_points
 updated_at"""
 _OTHER_TAGS: set[str | int] = {

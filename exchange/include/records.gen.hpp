@@ -65,7 +65,7 @@ inline constexpr uint64_t kLimitWindowNs = 300000000000ull;
 inline constexpr uint64_t kLimitStateNs = 15000000000ull;
 inline constexpr uint64_t kRunawayWindowMaxNs = 604800000000000ull;
 inline constexpr int kScenarioFifths[] = {-5, -4, -3, -2, -1, 1, 2, 3, 4, 5};
-inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0};
+inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65536};
 // By the decimals of their minor unit: ISO 4217 codes, each between spaces.
 inline constexpr std::string_view kCurrenciesByDecimals[] = {
     " BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF ",
@@ -104,7 +104,7 @@ enum : int { ALLOW_ = 1, CANCEL_INCOMING_ = 2, CANCEL_RESTING_ = 3, CANCEL_BOTH_
 constexpr bool is_StpMode(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace OrderFlag {
-enum : int { POST_ONLY_ = 1, HIDDEN_ = 2, ALL_OR_NONE_ = 4, REDUCE_ONLY_ = 8, POST_ONLY_REPRICE_ = 16, DARK_BOOK_ = 32, SHORT_SELL_ = 64, SHORT_EXEMPT_ = 128, AGENCY_ = 256, PRINCIPAL_ = 512, RISKLESS_PRINCIPAL_ = 1024, QUOTE_ = 2048, PRICE_SCALED_ = 4096, TRIGGER_ON_MARK_ = 8192, TRIGGER_ON_INDEX_ = 16384 };
+enum : int { POST_ONLY_ = 1, HIDDEN_ = 2, ALL_OR_NONE_ = 4, REDUCE_ONLY_ = 8, POST_ONLY_REPRICE_ = 16, DARK_BOOK_ = 32, SHORT_SELL_ = 64, SHORT_EXEMPT_ = 128, AGENCY_ = 256, PRINCIPAL_ = 512, RISKLESS_PRINCIPAL_ = 1024, QUOTE_ = 2048, PRICE_SCALED_ = 4096, TRIGGER_ON_MARK_ = 8192, TRIGGER_ON_INDEX_ = 16384, AWAITS_POSITION_ = 65536 };
 }
 
 namespace TrailUnit {
@@ -486,17 +486,23 @@ struct OrderTerms {
   std::string_view parent_cl_ord_id{};
   [[gnu::always_inline]] bool is_extended() const { return cash_qty != u128{} || !parent_cl_ord_id.empty() || is_extended2(); }
   uint32_t more_flags{};
-  [[gnu::always_inline]] bool is_extended2() const { return more_flags != uint32_t{}; }
+  int64_t activation_price{};
+  uint32_t trigger_protect_bp{};
+  [[gnu::always_inline]] bool is_extended2() const { return more_flags != uint32_t{} || activation_price != int64_t{} || trigger_protect_bp != uint32_t{}; }
   bool operator==(const OrderTerms&) const = default;
 };
 
 [[gnu::always_inline]] inline void put_extension2(Pen& out, const OrderTerms& r) {
   out.u32(r.more_flags);
+  out.i64(r.activation_price);
+  out.u32(r.trigger_protect_bp);
 }
 inline bool get_extension2(In& in, OrderTerms& r) {
-  if (!in.need(4, "OrderTerms")) return false;
+  if (!in.need(16, "OrderTerms")) return false;
   r.more_flags = load<uint32_t>(in.at());
-  in.skip(4);
+  r.activation_price = load<int64_t>(in.at() + 4);
+  r.trigger_protect_bp = load<uint32_t>(in.at() + 12);
+  in.skip(16);
   return true;
 }
 

@@ -133,6 +133,7 @@ class OrderFlag(IntFlag):
     PRICE_SCALED = 4096
     TRIGGER_ON_MARK = 8192
     TRIGGER_ON_INDEX = 16384
+    AWAITS_POSITION = 65536
 
 
 class BookKind(IntEnum):

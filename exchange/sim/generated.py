@@ -37,3 +37,7 @@ class AllTerms(Changeable, total=False):
     """Currency to trade at market, with a quantity of 0."""
     parent: str | None
     """Client order id of the entry of this bracket exit."""
+    activation_price: Number | None
+    """A trailing stop starts only at this price."""
+    trigger_protect_bp: Number | None
+    """A stop ignores trades more than this many basis points from the mark."""

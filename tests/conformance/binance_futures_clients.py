@@ -27,8 +27,8 @@ def left_after(fundings):
     return 1000 - Decimal("1.5") + FUNDING * len(fundings) - 292 - Decimal("2.708")
 
 
-def let_the_market_move():
-    Path("ready").touch()
+def let_the_market_move(step="ready"):
+    Path(step).touch()
 
 
 async def with_ccxt():
@@ -47,6 +47,7 @@ async def with_ccxt():
         assert (await client.watch_order_book(SWAP))["asks"] == [[3000, 1]]
         forced = asyncio.ensure_future(client.watch_my_liquidations(SWAP))
 
+        exits = await _ccxt_exits(client)
         bought = await client.create_order(SWAP, "market", "buy", 1)
         assert (bought["status"], bought["average"]) == ("closed", 3000)
         (position,) = await client.fetch_positions([SWAP])
@@ -56,6 +57,8 @@ async def with_ccxt():
         balance = (await client.fetch_balance())["USDT"]
         assert (balance["free"], balance["used"], balance["total"]) == (698.5, 300, 998.5)
         assert (await client.fetch_open_interest(SWAP))["openInterestAmount"] == 1
+        waiting = await client.fetch_open_orders(SWAP, params={"trigger": True})
+        assert {row["id"] for row in waiting} == exits
         await _ccxt_orders(client)
 
         let_the_market_move()
@@ -70,6 +73,24 @@ async def with_ccxt():
             await client.watch_order_book(SWAP)
         await client.transfer("USDT", float(left), "linear", "spot")
         print("left", left)
+
+
+async def _ccxt_exits(client):
+    """Place exits while there is no position, and return their ids."""
+    import ccxt
+
+    with pytest.raises(ccxt.BaseError, match="hedge"):
+        await client.set_position_mode(hedged=True)
+    loss, limit, trailing = [
+        await client.create_order(SWAP, "limit" if price else "market", "sell", 1, price, terms)
+        for price, terms in (
+            (None, {"stopLossPrice": 2400, "closePosition": True, "priceProtect": True}),
+            (3600, {"takeProfitPrice": 3600, "reduceOnly": True}),
+            (None, {"trailingPercent": 1, "trailingTriggerPrice": 3300, "reduceOnly": True}),
+        )
+    ]
+    assert (loss["info"]["priceProtect"], float(trailing["info"]["activatePrice"])) == (True, 3300)
+    return {row["id"] for row in (loss, limit, trailing)}
 
 
 async def _ccxt_orders(client):
@@ -145,6 +166,9 @@ async def with_sdk():
     let_the_market_move()
     paid = await event("AccountUpdate", lambda x: x.a.m == "FUNDING_FEE")
     assert Decimal(paid.a.B[0].bc) == FUNDING
+    (at_risk,) = (await event("MarginCall", lambda x: x.cw is None)).p
+    assert (at_risk.mt, float(at_risk.up), float(at_risk.mm)) == ("ISOLATED", -250, 11)
+    let_the_market_move("warned")
     while (forced := rest.users_force_orders(ETH).data()) == []:  # noqa: ASYNC110
         await asyncio.sleep(0.1)
     assert Decimal(forced[0].avg_price) == 2708

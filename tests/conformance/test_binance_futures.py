@@ -21,7 +21,7 @@ CLIENTS = {"with_ccxt": "ccxt", "with_sdk": "binance_sdk_derivatives_trading_usd
 COVERS_SDK = pytest.mark.covers("binance-sdk-derivatives-trading-usds-futures")
 
 
-async def move_the_market(rig, ready):
+async def move_the_market(rig, ready, name):
     """Longs pay 0.0001 % at least once, and then the index falls below the liquidation price."""
     await eventually(ready.exists, seconds=120)
     rates = {"interest_rate": "0.000001", "funding_cap": "0.001"}
@@ -30,6 +30,9 @@ async def move_the_market(rig, ready):
     await set_terms(rig.admin, ETH_PERP, funding_cap="0")
     await rig.dealer.delete("allOpenOrders", symbol=ETH_PERP)
     await rig.dealer.limit("BUY", 1, 2708)
+    if name == "with_sdk":  # ccxt does not read MARGIN_CALL
+        await set_index(rig.admin, "2750", ETH_PERP)
+        await eventually(ready.with_name("warned").exists, seconds=120)
     await set_index(rig.admin, "2710", ETH_PERP)
 
 
@@ -42,7 +45,7 @@ async def test_a_client_opens_a_position_pays_funding_and_is_liquidated(tmp_path
             assert (await rig.dealer.limit(side, 1, price))["status"] == "NEW"
         env = {"LOCKSTEP_KEY": rig.trader.key, "LOCKSTEP_SECRET": rig.trader.secret}
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(move_the_market(rig, tmp_path / "ready"))
+            tasks.create_task(move_the_market(rig, tmp_path / "ready", name))
             output = await run_isolated(rig.url, *command, folder=tmp_path, env=env)
         left = Decimal(re.search(r"^left (\S+)$", output, re.MULTILINE)[1])
         assert list(map(Decimal, (await rig.trader.balances())["USDT"])) == [99_000 + left, 0]

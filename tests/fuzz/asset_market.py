@@ -16,6 +16,7 @@ from exchange.model.money import risk_command as rc
 from exchange.model.money.risk import AccountLimits, FeeSchedule
 from exchange.model.money.transfer import SetWithdrawalHold, Transfer, TransferLeg, WithdrawalHold
 from exchange.model.orders.quote_protection import QuoteProtection, SetQuoteProtection
+from exchange.model.orders.term_table import LOW_FLAGS
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.store.record_store import DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import MoveFunds
@@ -159,7 +160,7 @@ class AssetMarket:
             kind,
             self.pick(*[1, 2] * 6, 3, 4, 7),
             self.chance.randint(1, 5),
-            int(flags ^ F.PRICE_SCALED),
+            int(flags ^ F.PRICE_SCALED) & LOW_FLAGS,
             self.qty(),
             self.price() * (kind in {2, 4, 8}),
             0,
@@ -171,7 +172,9 @@ class AssetMarket:
             trail_unit=int(kind == 8),
             peg=self.pick(1, 2, 3) * (kind == 6),
             display_qty=self.pick(*[0] * 9, 5 * self.size),
-            more_flags=(order.order_qty % 97 == 13) << 31,
+            more_flags=(order.order_qty % 97 == 13) << 31 | int(flags) & ~LOW_FLAGS,
+            activation_price=order.price * (kind == 8 and self.chance.random() < 0.5),
+            trigger_protect_bp=self.pick(0, 0, 200) if kind in {3, 4, 8} else 0,
         )
         if self.chance.random() < (0.4 if kind == 1 else 0.01):
             order, terms = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.model import command as c
-from exchange.model.enums import AssetClass, OrderFlag
+from exchange.model.enums import AssetClass, OrderFlag, OrdType
 from exchange.model.money import risk_command as rc
 from exchange.model.money.margin import SetMarks, SuppliedMark
 from exchange.model.money.perpetual import (
@@ -15,6 +15,7 @@ from exchange.model.money.perpetual import (
     SetLeverage,
     SetPerpetual,
 )
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import CASH_SCALE, PRICE_MAX
 from tests.fuzz.asset_market import MEMBERS, SECOND
 from tests.fuzz.margin_market import SHARE, MarginMarket
@@ -50,7 +51,7 @@ class PerpetualMarket(MarginMarket):
         for _ in range(self.pick(1, 2)):
             draw = self.pick(
                 *(self.index, self.top_up, self.leverage, self.move_margin, self.cross) * 3,
-                *(self.contract, self.release),
+                *(self.contract, self.release, self.stops, self.stops),
             )()
             found += draw if isinstance(draw, list) else [draw]
         return found
@@ -106,6 +107,31 @@ class PerpetualMarket(MarginMarket):
             for side in (1, 2) * 3
             for account in [self.account()]
         ]
+
+    def stops(self):
+        """Exits before their entry, activation prices and protected triggers; a few are invalid."""
+        return [self.stop() for _ in range(3)]
+
+    def stop(self):
+        kind = self.pick(
+            *(OrdType.STOP, OrdType.STOP_LIMIT, OrdType.MARKET_IF_TOUCHED) * 3,
+            *(OrdType.TRAILING_STOP, OrdType.TRAILING_STOP_LIMIT) * 3,
+            OrdType.LIMIT,
+        )
+        trails, is_exit, account = "TRAILING" in kind.name, self.pick(0, 1, 1), self.account()
+        flags = OrderFlag.PRICE_SCALED | OrderFlag.REDUCE_ONLY * is_exit
+        flags |= self.pick(*[0] * 9, OrderFlag.TRIGGER_ON_MARK, OrderFlag.TRIGGER_ON_INDEX)
+        head = account, account, self.pick(*self.favoured), self.pick(1, 2), int(kind), 2, 1
+        price = self.price() * ("LIMIT" in kind.name)
+        terms = OrderTerms(
+            stop_price=self.price() * self.pick(*[not trails] * 20, 1),
+            trail=self.pick(20, 60) * trails,
+            trail_unit=self.pick(1, 2) * trails,
+            activation_price=self.pick(*[self.price() * trails] * 30, 0, -1, 20, PRICE_MAX),
+            trigger_protect_bp=self.pick(0, 0, 1, 100, 500, 2**32 - 1),
+            more_flags=OrderFlag.AWAITS_POSITION * self.pick(*[is_exit] * 20, 1),
+        )
+        return c.with_terms(c.NewOrder(*head, int(flags), self.qty(), price, 0, self.name()), terms)
 
     def leverage(self):
         settings = self.pick(0, 1, 4, 10, 10, 10, 20, 21), self.pick(0, 1, 1, 2, 2, 3)

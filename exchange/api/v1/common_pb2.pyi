@@ -97,6 +97,7 @@ class OrderFlag(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ORDER_FLAG_TRIGGER_ON_MARK: _ClassVar[OrderFlag]
     ORDER_FLAG_TRIGGER_ON_INDEX: _ClassVar[OrderFlag]
     ORDER_FLAG_REUSE_ID: _ClassVar[OrderFlag]
+    ORDER_FLAG_AWAITS_POSITION: _ClassVar[OrderFlag]
 
 class BookKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -450,6 +451,7 @@ ORDER_FLAG_PRICE_SCALED: OrderFlag
 ORDER_FLAG_TRIGGER_ON_MARK: OrderFlag
 ORDER_FLAG_TRIGGER_ON_INDEX: OrderFlag
 ORDER_FLAG_REUSE_ID: OrderFlag
+ORDER_FLAG_AWAITS_POSITION: OrderFlag
 BOOK_KIND_UNSPECIFIED: BookKind
 BOOK_KIND_LIT: BookKind
 BOOK_KIND_DARK: BookKind
@@ -795,7 +797,7 @@ class Instrument(_message.Message):
     def __init__(self, instrument_id: _Optional[int] = ..., symbol: _Optional[str] = ..., asset_class: _Optional[_Union[AssetClass, str]] = ..., currency: _Optional[str] = ..., mic: _Optional[str] = ..., tick_size: _Optional[int] = ..., lot_size: _Optional[int] = ..., qty_decimals: _Optional[int] = ..., min_order_qty: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., reference_price: _Optional[int] = ..., static_band_bp: _Optional[int] = ..., contract_multiplier: _Optional[int] = ..., stp_default: _Optional[_Union[StpMode, str]] = ..., status: _Optional[_Union[InstrumentStatus, str]] = ..., phase: _Optional[_Union[Phase, str]] = ..., last_px: _Optional[int] = ..., last_qty: _Optional[int] = ..., base_asset: _Optional[str] = ..., haircut_bp: _Optional[int] = ..., price_decimals: _Optional[int] = ..., price_offset: _Optional[int] = ..., min_order_notional: _Optional[str] = ..., allocation: _Optional[_Union[Allocation, str]] = ..., short_sale_rule: _Optional[_Union[ShortSaleRule, str]] = ..., isin: _Optional[str] = ..., expiry_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., option: _Optional[_Union[OptionTerms, _Mapping]] = ..., bond: _Optional[_Union[BondTerms, _Mapping]] = ..., tick_table: _Optional[_Iterable[_Union[TickBand, _Mapping]]] = ...) -> None: ...
 
 class OrderTerms(_message.Message):
-    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id", "cash_qty", "parent_cl_ord_id", "more_flags")
+    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id", "cash_qty", "parent_cl_ord_id", "more_flags", "activation_price", "trigger_protect_bp")
     STOP_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRAIL_FIELD_NUMBER: _ClassVar[int]
     TRAIL_UNIT_FIELD_NUMBER: _ClassVar[int]
@@ -809,6 +811,8 @@ class OrderTerms(_message.Message):
     CASH_QTY_FIELD_NUMBER: _ClassVar[int]
     PARENT_CL_ORD_ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FLAGS_FIELD_NUMBER: _ClassVar[int]
+    ACTIVATION_PRICE_FIELD_NUMBER: _ClassVar[int]
+    TRIGGER_PROTECT_BP_FIELD_NUMBER: _ClassVar[int]
     stop_price: int
     trail: int
     trail_unit: TrailUnit
@@ -822,7 +826,9 @@ class OrderTerms(_message.Message):
     cash_qty: str
     parent_cl_ord_id: str
     more_flags: int
-    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ..., more_flags: _Optional[int] = ...) -> None: ...
+    activation_price: int
+    trigger_protect_bp: int
+    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ..., more_flags: _Optional[int] = ..., activation_price: _Optional[int] = ..., trigger_protect_bp: _Optional[int] = ...) -> None: ...
 
 class ChangedTerms(_message.Message):
     __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty", "price_scaled")

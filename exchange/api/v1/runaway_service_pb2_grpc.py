@@ -72,7 +72,7 @@ class RunawayServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListRiskNotices(self, request, context):
-        """Runaway warnings and trips, and forced liquidations, newest first within a shard. A node keeps
+        """Runaway alerts, margin warnings and liquidations, newest first within a shard. A node keeps
         the last 1,000 of each member since it started; the audit trail has all.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -43,7 +43,7 @@ class RunawayServiceStub:
     ListRunawayLimits: _grpc.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRunawayLimitsRequest, _runaway_service_pb2.ListRunawayLimitsResponse]
     """Runaway limits with their current figures: one row per set of limits and shard."""
     ListRiskNotices: _grpc.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRiskNoticesRequest, _runaway_service_pb2.ListRiskNoticesResponse]
-    """Runaway warnings and trips, and forced liquidations, newest first within a shard. A node keeps
+    """Runaway alerts, margin warnings and liquidations, newest first within a shard. A node keeps
     the last 1,000 of each member since it started; the audit trail has all.
     """
 
@@ -59,7 +59,7 @@ class RunawayServiceAsyncStub(RunawayServiceStub):
     ListRunawayLimits: _aio.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRunawayLimitsRequest, _runaway_service_pb2.ListRunawayLimitsResponse]  # type: ignore[assignment]
     """Runaway limits with their current figures: one row per set of limits and shard."""
     ListRiskNotices: _aio.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRiskNoticesRequest, _runaway_service_pb2.ListRiskNoticesResponse]  # type: ignore[assignment]
-    """Runaway warnings and trips, and forced liquidations, newest first within a shard. A node keeps
+    """Runaway alerts, margin warnings and liquidations, newest first within a shard. A node keeps
     the last 1,000 of each member since it started; the audit trail has all.
     """
 
@@ -90,7 +90,7 @@ class RunawayServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _runaway_service_pb2.ListRiskNoticesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_runaway_service_pb2.ListRiskNoticesResponse, _abc.Awaitable[_runaway_service_pb2.ListRiskNoticesResponse]]:
-        """Runaway warnings and trips, and forced liquidations, newest first within a shard. A node keeps
+        """Runaway alerts, margin warnings and liquidations, newest first within a shard. A node keeps
         the last 1,000 of each member since it started; the audit trail has all.
         """
 

@@ -1784,7 +1784,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         limit: int = 0,
     ) -> list[runaway_service_pb2.RiskNotice]:
-        """Runaway warnings and trips, and liquidations, since the node started; newest first."""
+        """Runaway alerts, margin warnings and liquidations since the node started; newest first."""
         request = runaway_service_pb2.ListRiskNoticesRequest(
             member=member,
             account=account,

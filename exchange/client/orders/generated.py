@@ -26,6 +26,8 @@ class TermFields:
         oco: Client order id of the other leg of an OCO pair.
         cash_qty: Currency to trade at market, with a quantity of 0.
         parent: Client order id of the entry of this bracket exit.
+        activation: A trailing stop starts only at this price.
+        trigger_protect_bp: A stop ignores trades more than this many basis points from the mark.
     """
     stop: Number | None = None
     trail: Number | None = None
@@ -38,3 +40,5 @@ class TermFields:
     oco: str = ""
     cash_qty: Number | None = None
     parent: str = ""
+    activation: Number | None = None
+    trigger_protect_bp: int = 0

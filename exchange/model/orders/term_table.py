@@ -129,6 +129,14 @@ ALL_TERMS = (
     Term("more_flags", Unit.COUNT, 13, "The order's OrderFlag bits from 65536 on.",
          "A new order may give them in `flags`; reports show them only here.",
          option="", since=RULES_11),
+    Term("activation_price", Unit.PRICE, 14, "A trailing stop starts only at this price.",
+         "Until a trade at or above it (for a buy, at or below), the stop neither moves nor"
+         " triggers. That trade clears the term. Not allowed with stop_price.",
+         option="activation", fix=20007, since=RULES_11),
+    Term("trigger_protect_bp", Unit.COUNT, 15,
+         "A stop ignores trades more than this many basis points from the mark.",
+         "It applies while there is a current supplied mark, or a perpetual's index is current.",
+         fix=20008, maximum=10_000, since=RULES_11),
 )
 # fmt: on
 TERMS = tuple(term for term in ALL_TERMS if term.proto)
@@ -171,6 +179,8 @@ FLAGS = (
     Flag(OrderFlag.QUOTE, "quote"),
     Flag(OrderFlag.TRIGGER_ON_MARK, "on_mark", "trigger_on_mark"),
     Flag(OrderFlag.TRIGGER_ON_INDEX, "on_index", "trigger_on_index"),
+    Flag(OrderFlag.AWAITS_POSITION, "awaits_position", "awaits_position",
+         "A reduce-only stop in a perpetual may precede its position.", since=RULES_11),
 )
 # fmt: on
 LOW_FLAGS = 0xFFFF

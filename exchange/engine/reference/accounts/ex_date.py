@@ -109,6 +109,11 @@ def _adjusted(state: State, command: ApplyExDate, order: Order) -> Adjusted | No
         terms = replace(
             terms, stop_price=_price_after(instrument, command, terms.stop_price, side, less)
         )
+        if start := terms.activation_price:
+            start = _price_after(instrument, command, start, side, less)
+            terms = replace(
+                terms, activation_price=min(max(start, instrument.tick_size), PRICE_MAX)
+            )
         if not 1 <= terms.stop_price <= PRICE_MAX:
             return None
         if terms.trail_unit == TrailUnit.PRICE:

@@ -15,6 +15,7 @@ from sortedcontainers import SortedList
 from exchange.engine.reference.book.order import Order
 from exchange.model.enums import OrderFlag, OrdType, Side, TrailUnit
 from exchange.model.orders.order_limits import WHOLE_BP
+from exchange.model.units import PRICE_MAX
 
 _BUY = Side.BUY.value
 _BASIS_POINTS = TrailUnit.BASIS_POINTS.value
@@ -57,6 +58,8 @@ def trailed(side: int, tick_size: int, price: int, trail: int, unit: int) -> int
 def moving_price(order: Order, tick_size: int) -> int:
     """The print that moves a trailing stop: lowest for a sell, highest for a buy (may be < 1)."""
     terms = order.terms
+    if terms.activation_price:
+        return terms.activation_price
     if order.side == _BUY:
         target = terms.stop_price - tick_size
         if terms.trail_unit == _BASIS_POINTS:
@@ -66,6 +69,13 @@ def moving_price(order: Order, tick_size: int) -> int:
     if terms.trail_unit == _BASIS_POINTS:
         return -(-target * WHOLE_BP // (WHOLE_BP - terms.trail))
     return target + terms.trail
+
+
+def trigger_level(order: Order) -> int:
+    """The price that triggers a stop. None reaches that of one that is not activated."""
+    if order.terms.activation_price:
+        return PRICE_MAX + 1 if order.side == _BUY else 0
+    return order.terms.stop_price
 
 
 class StopIndex:
@@ -83,7 +93,7 @@ class StopIndex:
 
     def add(self, order: Order, tick_size: int) -> None:
         """Begin to watch a waiting stop."""
-        order_id, stop_price = order.order_id, order.terms.stop_price
+        order_id, stop_price = order.order_id, trigger_level(order)
         moving = moving_price(order, tick_size) if order.terms.trail else None
         self.orders[order_id] = order
         self._keys[order_id] = (stop_price, moving)
@@ -121,13 +131,11 @@ class StopIndex:
         """Whether a stop waits only for its release."""
         return isinstance(self._keys.get(order.order_id), Triggered)
 
-    def take_triggered_by(self, price: int, source: int) -> list[Order]:
-        """Stop watching, and return, the stops that a price from one source triggers."""
+    def reached_by(self, price: int, source: int) -> list[Order]:
+        """The waiting stops that a price from one source reaches."""
         rises, falls = self._waiting[source, True], self._waiting[source, False]
         found = [self.orders[order_id] for _, order_id in rises.irange(None, (price + 1, 0))]
         found += [self.orders[order_id] for _, order_id in falls.irange((price, 0), None)]
-        for order in found:
-            self.discard(order)
         return found
 
     def moved_by(self, price: int) -> list[Order]:

@@ -136,7 +136,7 @@ def _is_off_tick(instrument: Instrument, order: Order) -> bool:
     terms = order.terms
     if terms.peg != PegType.MIDPOINT and order.price % instrument.tick_at(order.price):
         return True
-    steps = [terms.peg_offset, terms.peg_limit]
+    steps = [terms.peg_offset, terms.peg_limit, terms.activation_price]
     if order.is_waiting or order.is_suspended:
         steps += [terms.stop_price, terms.trail if terms.trail_unit == TrailUnit.PRICE else 0]
     return any(step % instrument.tick_size for step in steps)

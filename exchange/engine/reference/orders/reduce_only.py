@@ -5,11 +5,16 @@ the reduce-only orders on that instrument are lowered to what is left of the pos
 canceled where nothing is left, in order of entry, right after the trade. Two such orders may both
 be as large as the position: the first to execute wins.
 
+In a perpetual, a stop with AWAITS_POSITION is left alone while it waits, unless a position opens
+that it cannot reduce. It loses the flag once there is a position that would not lower it.
+
 An order is a multiple of the lot. So what a position has beyond its last whole lot (after a split
 or a delivery) counts for nothing here: no order could take it off.
 """
 
 from __future__ import annotations
+
+from msgspec.structs import replace
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
@@ -17,9 +22,10 @@ from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, Side
-from exchange.model.event import Restated
+from exchange.model.event import Restated, TermsChanged
 from exchange.model.orders.terms import OrderTerms
 
+AWAITS_POSITION = OrderFlag.AWAITS_POSITION.value
 _REASON = CancelReason.REDUCE_ONLY_POSITION
 
 
@@ -40,12 +46,33 @@ def is_sized_at_release(listing: Listing, order: NewOrder | Order, terms: OrderT
     return bool(order.flags & OrderFlag.REDUCE_ONLY and (terms.stop_price or terms.trail))
 
 
+def awaits_position(state: State, order: NewOrder | Order, terms: OrderTerms) -> bool:
+    """R18.6: whether a waiting stop is exempt from the size of the position."""
+    if not terms.more_flags & AWAITS_POSITION:
+        return False
+    position = state.position(order.account_id, order.instrument_id)
+    return position >= 0 if order.side == Side.SELL else position <= 0
+
+
+def note_position(state: State, out: Emitter, order: Order) -> None:
+    """Clear AWAITS_POSITION if the position is there, so that the stop ends with it."""
+    if not order.terms.more_flags & AWAITS_POSITION:
+        return
+    room = reducible(state, order.account_id, order.instrument_id, order.side)
+    if room >= (order.leaves_qty if order.price else 1):
+        order.terms = replace(order.terms, more_flags=order.terms.more_flags & ~AWAITS_POSITION)
+        out.emit(TermsChanged(order.state(), order.terms))
+
+
 def trim(state: State, out: Emitter, account_id: int, instrument_id: int) -> None:
     """Bring the reduce-only orders of an account into line with its position."""
     orders = state.reduce_only.get((account_id, instrument_id))
     if not orders:
         return
     for _, order in sorted(orders.items()):
+        if order.leaves_qty and order.is_waiting and awaits_position(state, order, order.terms):
+            note_position(state, out, order)
+            continue
         room = reducible(state, account_id, instrument_id, order.side)
         if not order.leaves_qty or order.leaves_qty <= room:
             continue

@@ -353,7 +353,8 @@ def refuse_changed_terms(
 def _refuse_stop(listing: Listing, order: Order, changed: ChangedTerms) -> int:
     if not changed.stop_price:
         return _NOT_REFUSED
-    if not (order.is_waiting or (order.is_suspended and order.terms.stop_price)):
+    waits = order.is_waiting or (order.is_suspended and order.terms.stop_price)
+    if not waits or order.terms.activation_price:
         return R.STOP_PRICE_NOT_ALLOWED
     if is_invalid_stop_price(listing.instrument, changed.stop_price):
         return R.INVALID_STOP_PRICE

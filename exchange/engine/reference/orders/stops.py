@@ -10,6 +10,9 @@ From the trades of a command to the release of the stops that they trigger.
   then `trail` below it, a buy's above it, on the tick further away; it never moves back. The limit
   of a TRAILING_STOP_LIMIT moves as far (within 1 tick .. PRICE_MAX). TermsChanged tells the move,
   once a round, by order_id.
+- A trailing stop with an activation price does nothing until a print, or the last price at its
+  entry, is at least that good. A protected stop ignores prints that are far from the supplied mark;
+  each new mark shows it the last price again.
 - Triggered stops are released when the command is finished, in the order of the distance by which
   its prints passed them (greatest first), then of entry (order_id): Triggered, then they act as
   incoming orders, STOP as a market order (with the reach that R8.7 gives one now), STOP_LIMIT as a
@@ -34,6 +37,7 @@ from exchange.engine.reference.book.stop_index import (
     ON_MARK,
     ON_TRADE,
     trailed,
+    trigger_level,
     waits_for_rise,
 )
 from exchange.engine.reference.book.stop_index import Triggered as TriggeredStop
@@ -41,12 +45,14 @@ from exchange.engine.reference.control.price_bands import sample_prints
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.incoming import enter
 from exchange.engine.reference.orders.market_cost import release_reach
+from exchange.engine.reference.orders.reduce_only import note_position
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrdType, Phase, Side
 from exchange.model.event import Restated, TermsChanged, Triggered
+from exchange.model.orders.order_limits import WHOLE_BP
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import PRICE_MAX
 from exchange.model.versions.rules_version import RULES_10
@@ -66,11 +72,11 @@ _CONTINUOUS = Phase.CONTINUOUS.value
 
 
 def first_stop_price(listing: Listing, side: int, terms: OrderTerms) -> int:
-    """Where a trailing stop begins: as given, else away from the mark.
+    """Where a trailing stop begins: as given, else away from its activation price or the mark.
 
     0 if there is neither; it may lie outside the range of prices.
     """
-    price = mark_of(listing)
+    price = terms.activation_price or mark_of(listing)
     if terms.stop_price or not price:
         return terms.stop_price
     return trailed(side, listing.instrument.tick_size, price, terms.trail, terms.trail_unit)
@@ -88,9 +94,14 @@ def place_stop(state: State, out: Emitter, listing: Listing, order: Order) -> No
     """Let a stop that stands nowhere wait, or act at once if the last trade triggers it."""
     order.is_waiting = True
     state.keep(order)
+    note_position(state, out, order)
     last = _last(listing, order)
     if _waits(order, last):
         listing.stops.add(order, listing.instrument.tick_size)
+        start = order.terms.activation_price
+        if start and last and (last <= start if order.side == _BUY else last >= start):
+            _trail(state, listing, order, last)
+            out.emit(TermsChanged(order.state(), order.terms))
     elif listing.phase == _CONTINUOUS:
         _release(state, out, listing, order, last)
     else:
@@ -120,11 +131,13 @@ def take_prints(state: State, out: Emitter, listing: Listing) -> None:
     sources = (ON_TRADE,) if listing.supplied.mark.mark_price else (ON_TRADE, ON_MARK)
     for price in prints:
         for source in sources:
-            for order in stops.take_triggered_by(price, source):
-                _mark(listing, order, high if waits_for_rise(order) else low, price)
+            for order in stops.reached_by(price, source):
+                if _heeds(listing, order, price):
+                    _mark(listing, order, high if waits_for_rise(order) else low, price)
         for order in stops.moved_by(price):
-            _trail(state, listing, order, price)
-            moved[order.order_id] = order
+            if _heeds(listing, order, price):
+                _trail(state, listing, order, price)
+                moved[order.order_id] = order
     for _, order in sorted(moved.items()):
         out.emit(TermsChanged(order.state(), order.terms))
 
@@ -133,8 +146,13 @@ def show_supplied(listing: Listing) -> None:
     """Show a new mark and index price to the stops that watch them."""
     supplied = listing.supplied.mark
     for source, price in ((ON_MARK, supplied.mark_price), (ON_INDEX, supplied.index_price)):
-        for order in listing.stops.take_triggered_by(price, source) if price else ():
+        for order in listing.stops.reached_by(price, source) if price else ():
             _mark(listing, order, price, price)
+            listing.book.touch()
+    last = mark_of(listing) if listing.last_price and supplied.mark_price else 0
+    for order in listing.stops.reached_by(last, ON_TRADE) if last else ():
+        if order.terms.trigger_protect_bp and _heeds(listing, order, last):
+            _mark(listing, order, last, last)
             listing.book.touch()
 
 
@@ -159,11 +177,17 @@ def _last(listing: Listing, order: Order) -> int:
         return listing.supplied.mark.index_price
     if order.flags & ON_MARK and listing.supplied.mark.mark_price:
         return listing.supplied.mark.mark_price
-    return mark_of(listing) if listing.last_price else 0
+    last = mark_of(listing) if listing.last_price else 0
+    return last if _heeds(listing, order, last) else 0
+
+
+def _heeds(listing: Listing, order: Order, price: int) -> bool:
+    mark, most = listing.supplied.mark.mark_price, order.terms.trigger_protect_bp
+    return not (most and mark) or abs(price - mark) * WHOLE_BP <= mark * most
 
 
 def _waits(order: Order, last: int) -> bool:
-    stop_price = order.terms.stop_price
+    stop_price = trigger_level(order)
     return not last or (last < stop_price if waits_for_rise(order) else last > stop_price)
 
 
@@ -197,6 +221,7 @@ def keep_in_band(out: Emitter, listing: Listing, order: Order) -> None:
 
 
 def _mark(listing: Listing, order: Order, extreme: int, price: int) -> None:
+    listing.stops.discard(order)
     passed = -abs(extreme - order.terms.stop_price)
     listing.stops.add_triggered(order, TriggeredStop(passed, order.order_id, price))
 
@@ -205,10 +230,11 @@ def _trail(state: State, listing: Listing, order: Order, price: int) -> None:
     terms, tick = order.terms, listing.instrument.tick_size
     listing.stops.discard(order)
     stop_price = trailed(order.side, tick, price, terms.trail, terms.trail_unit)
+    stop_price = (min if order.side == _BUY else max)(stop_price, terms.stop_price)
     if order.price:
         limit = order.price + stop_price - terms.stop_price
         order.price = min(max(limit, tick), PRICE_MAX // tick * tick)
-    order.terms = msgspec.structs.replace(terms, stop_price=stop_price)
+    order.terms = msgspec.structs.replace(terms, stop_price=stop_price, activation_price=0)
     order.last_ts_ns = state.now_ns
     state.reserve(order)
     listing.stops.add(order, tick)

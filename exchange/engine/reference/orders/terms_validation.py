@@ -19,7 +19,12 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import ON_INDEX, TRIGGER_FLAGS
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.identity import linked_order
-from exchange.engine.reference.orders.reduce_only import is_sized_at_release, reducible
+from exchange.engine.reference.orders.reduce_only import (
+    AWAITS_POSITION,
+    awaits_position,
+    is_sized_at_release,
+    reducible,
+)
 from exchange.engine.reference.orders.stops import STOPS, TRAILING, first_stop_price
 from exchange.engine.reference.risk.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
@@ -152,7 +157,7 @@ def _has_unknown_flags(t: Ticket) -> bool:
 
 
 def _stop_price_is_missing(t: Ticket) -> bool:
-    if t.order.ord_type not in STOPS or t.terms.stop_price:
+    if t.order.ord_type not in STOPS or t.terms.stop_price or t.terms.activation_price:
         return False
     if t.order.ord_type not in TRAILING:
         return True
@@ -160,8 +165,23 @@ def _stop_price_is_missing(t: Ticket) -> bool:
 
 
 def _stop_price_is_invalid(t: Ticket) -> bool:
-    given = t.terms.stop_price
-    return given != 0 and is_invalid_stop_price(t.listing.instrument, given)
+    given = filter(None, (t.terms.stop_price, t.terms.activation_price))
+    return any(is_invalid_stop_price(t.listing.instrument, price) for price in given)
+
+
+def _condition_is_misplaced(t: Ticket) -> bool:
+    order, terms, is_stop = t.order, t.terms, t.order.ord_type in STOPS
+    is_exit = is_stop and order.flags & _REDUCE_ONLY and not terms.parent_cl_ord_id
+    if terms.activation_price and (order.ord_type not in TRAILING or terms.stop_price):
+        problem = "activation_price needs a trailing stop without a stop price"
+    elif terms.trigger_protect_bp and (not is_stop or order.flags & ON_INDEX):
+        problem = "trigger_protect_bp needs a stop that does not watch the index"
+    elif terms.more_flags & AWAITS_POSITION and not (is_exit and t.listing.perpetual):
+        problem = "awaits_position needs a reduce-only stop in a perpetual, outside a bracket"
+    else:
+        return False
+    t.state.perpetuals.refusal = problem
+    return True
 
 
 def _trail_is_missing(t: Ticket) -> bool:
@@ -238,7 +258,7 @@ def _linked_order_is_not_allowed(t: Ticket) -> bool:
 
 def _would_increase(t: Ticket) -> bool:
     order = t.order
-    if not order.flags & _REDUCE_ONLY:
+    if not order.flags & _REDUCE_ONLY or awaits_position(t.state, order, t.terms):
         return False
     is_exit = t.terms.parent_cl_ord_id and t.state.rules_version >= RULES_10
     if is_exit and not t.listing.instrument.base_asset:
@@ -266,6 +286,7 @@ def _has_too_many(t: Ticket) -> bool:
 
 _TERMS_LADDER: tuple[tuple[Callable[[Ticket], bool], R], ...] = (
     (_has_unknown_flags, R.INSTRUCTION_NOT_SUPPORTED),
+    (_condition_is_misplaced, R.INVALID_COMBINATION),
     (_trail_is_missing, R.TRAIL_REQUIRED),
     (_trail_is_not_allowed, R.TRAIL_NOT_ALLOWED),
     (_stop_price_is_missing, R.STOP_PRICE_REQUIRED),

@@ -46,6 +46,8 @@ struct WireOrderTerms {
   std::string_view cash_qty{};
   std::string_view parent_cl_ord_id{};
   uint32_t more_flags{};
+  int64_t activation_price{};
+  uint32_t trigger_protect_bp{};
 };
 [[gnu::noinline]] inline bool read(std::string_view raw, WireOrderTerms& to) {
   wire::Reader in(raw);
@@ -68,6 +70,8 @@ struct WireOrderTerms {
       case wire::tag(11, wire::kBytes): fine = in.text(to.cash_qty); break;
       case wire::tag(12, wire::kBytes): fine = in.text(to.parent_cl_ord_id); break;
       case wire::tag(13, wire::kVarint): fine = in.number(to.more_flags); break;
+      case wire::tag(14, wire::kVarint): fine = in.number(to.activation_price); break;
+      case wire::tag(15, wire::kVarint): fine = in.number(to.trigger_protect_bp); break;
       default: fine = in.skip(key);
     }
     if (!fine) return false;
@@ -277,6 +281,10 @@ inline bool take(const WireOrderTerms& w, OrderTerms& to) {
   if (!is_id(w.parent_cl_ord_id)) return false;
   to.parent_cl_ord_id = static_cast<decltype(to.parent_cl_ord_id)>(w.parent_cl_ord_id);
   to.more_flags = static_cast<decltype(to.more_flags)>(w.more_flags);
+  if (w.activation_price < 0) return false;
+  to.activation_price = static_cast<decltype(to.activation_price)>(w.activation_price);
+  if (w.trigger_protect_bp > 10000) return false;
+  to.trigger_protect_bp = static_cast<decltype(to.trigger_protect_bp)>(w.trigger_protect_bp);
   return true;
 }
 
@@ -310,6 +318,8 @@ void each_term(const OrderTerms& t, Visit&& visit) {
   visit.template operator()<11>(t.cash_qty);
   visit.template operator()<12>(t.parent_cl_ord_id);
   visit.template operator()<13>(t.more_flags);
+  visit.template operator()<14>(t.activation_price);
+  visit.template operator()<15>(t.trigger_protect_bp);
 }
 
 }  // namespace lockstep::codec

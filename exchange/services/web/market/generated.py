@@ -29,6 +29,8 @@ class NewTerms(Amendable, frozen=True, kw_only=True):
     oco_client_order_id: ClientId = ""
     cash_amount: Amount | None = None
     parent_client_order_id: ClientId = ""
+    activation_price: Amount | None = None
+    trigger_protect_bp: Count = 0
     post_only: bool = False
     post_only_reprice: bool = False
     hidden: bool = False
@@ -39,6 +41,7 @@ class NewTerms(Amendable, frozen=True, kw_only=True):
     short_exempt: bool = False
     trigger_on_mark: bool = False
     trigger_on_index: bool = False
+    awaits_position: bool = False
 
 
 class ShownTerms(View, kw_only=True):
@@ -55,6 +58,8 @@ class ShownTerms(View, kw_only=True):
     oco_client_order_id: str = ""
     cash_amount: str = ""
     parent_client_order_id: str = ""
+    activation_price: str | None = None
+    trigger_protect_bp: int = 0
     post_only: bool = False
     post_only_reprice: bool = False
     hidden: bool = False
@@ -65,3 +70,4 @@ class ShownTerms(View, kw_only=True):
     short_exempt: bool = False
     trigger_on_mark: bool = False
     trigger_on_index: bool = False
+    awaits_position: bool = False

@@ -14,19 +14,23 @@ class Rules:
     """A version never falls, except at a restore, after which the directory is loaded again."""
 
     def __init__(self) -> None:
-        self._current_at: dict[Shard, int] = {}
-        self._older_until: dict[Shard, float] = {}
+        self._current_at: dict[tuple[Shard, int], int] = {}
+        self._older_until: dict[tuple[Shard, int], float] = {}
 
     async def has_identity(self, shard: Shard) -> bool:
         """Whether its orders can have tags and reuse ids."""
-        is_known = self._current_at.get(shard) == shard.loads
-        if is_known or time.monotonic() < self._older_until.get(shard, 0):
+        return await self.reaches(shard, RULES_10)
+
+    async def reaches(self, shard: Shard, least: int) -> bool:
+        """Whether it runs this version or a later one."""
+        is_known = self._current_at.get((shard, least)) == shard.loads
+        if is_known or time.monotonic() < self._older_until.get((shard, least), 0):
             return is_known
         loads, version = shard.loads, await shard.if_up(shard.client.rules_version())
         if version is None:
             return True  # whatever is sent there now is refused for the outage
-        if version >= RULES_10:
-            self._current_at[shard] = loads
+        if version >= least:
+            self._current_at[shard, least] = loads
         else:
-            self._older_until[shard] = time.monotonic() + RECHECK_S
-        return version >= RULES_10
+            self._older_until[shard, least] = time.monotonic() + RECHECK_S
+        return version >= least

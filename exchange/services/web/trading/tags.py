@@ -27,6 +27,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
         first: the order id of leg 0, which is also the list's id; 0 in that order itself.
         digest: of the terms of the whole list, by which a retry is recognised.
         stp: the self-trade prevention mode of a futures order, which reports do not carry.
+        act: the `activatePrice` of a futures order in price units; the term ends at activation.
     """
 
     sid: int | None = None
@@ -37,6 +38,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
     first: int = 0
     digest: str = ""
     stp: int = 0
+    act: int = 0
     name: str = ""
 
     def text(self) -> str:

@@ -106,6 +106,34 @@ async def test_a_stop_survives_cancel_all_and_closes_a_position_that_has_grown(r
     assert await trader.get("/fapi/v3/positionRisk") == []
 
 
+@pytest.mark.slow
+async def test_exits_placed_with_the_entry(tmp_path):
+    async with futures_venue(tmp_path) as rig:
+        trader, dealer, socket = rig.trader, rig.dealer, await user_stream(rig.trader)
+        await trader.transfer(1000)
+        sell = partial(trader.post, "algoOrder", symbol=ETH, side="SELL")
+        loss = {"type": "STOP_MARKET", "triggerPrice": 2900, "priceProtect": "TRUE"}
+        loss |= {"closePosition": "true", "clientAlgoId": "loss"}
+        trail = {"type": "TRAILING_STOP_MARKET", "callbackRate": 1, "activatePrice": 3050}
+        trail |= {"quantity": 1, "reduceOnly": "true", "clientAlgoId": "trail"}
+        placed = [await sell(**loss), await sell(**trail)]
+        assert (placed[0]["priceProtect"], float(placed[1]["activatePrice"])) == (True, 3050)
+
+        for price in (3000, 3100):
+            await trader.limit("BUY", "0.5", price)
+            assert (await dealer.limit("SELL", "0.5", price))["status"] == "FILLED"
+        retried = [await sell(**loss), await sell(**trail)]
+        assert [x.get("algoId") for x in retried] == [x["algoId"] for x in placed], retried
+        assert numbers(retried[1], "activatePrice triggerPrice") == [3050, 3069]
+        await dealer.limit("BUY", 1, 3069)
+        await trader.limit("SELL", "0.1", 3069)
+
+        fill = await event(socket, "ORDER_TRADE_UPDATE", c="trail", x="TRADE")
+        assert numbers(fill, "l L") == [0.9, 3069]
+        for status in ("NEW", "EXPIRED"):
+            assert pick(await event(socket, "ALGO_UPDATE", caid="loss"), "X pP") == [status, True]
+
+
 async def test_market_streams_and_deleveraging(rig):
     dealer = rig.dealer
     names = "ethusdt@depth@500ms/ethusdt@depth5/ethusdt@bookTicker/!markPrice@arr@1s"
@@ -214,7 +242,9 @@ async def test_refusals_have_the_codes_of_the_futures_api(rig):
         (-2019, "USDT", await trader.limit("BUY", 5, 2900)),
         (-2021, "3000", await stop(triggerPrice=3001, workingType="MARK_PRICE")),
         (-1102, "triggerPrice", await stop()),
-        (-1020, "activatePrice", await stop(type="TRAILING_STOP_MARKET", activatePrice=1)),
+        (-2021, "3000", await stop(type="TRAILING_STOP_MARKET", callbackRate=1, activatePrice=9)),
+        (-1106, "activatePrice", await stop(triggerPrice=2900, activatePrice=3100)),
+        (-2022, "REDUCE_ONLY", await stop(side="BUY", triggerPrice=3100, reduceOnly="true")),
         (-4028, "125", await post("leverage", leverage=126)),
         (-2019, "USDT", await post("leverage", leverage=1)),
         (-4046, "margin type", await post("marginType", marginType="CROSSED")),

@@ -64,6 +64,8 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
     i128 stop = adjusted_price(i, c, t.stop_price, falls, less), tick = i.tick_size;
     if (stop < 1 || stop > kPriceMax) return {};
     t.stop_price = static_cast<int64_t>(stop);
+    if (t.activation_price)
+      t.activation_price = static_cast<int64_t>(std::clamp<i128>(adjusted_price(i, c, t.activation_price, falls, less), tick, kPriceMax));
     if (t.trail_unit == TrailUnit::PRICE_) t.trail = static_cast<int64_t>(ceil_div(i128{t.trail} * c.den, c.num * tick) * tick);
   }
   t.display_qty = static_cast<int64_t>(std::min<i128>(adjusted_qty(i, c, t.display_qty), l.qty_ceiling()));

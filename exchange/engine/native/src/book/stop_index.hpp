@@ -26,6 +26,7 @@ inline i128 trailed(int side, i128 tick, i128 price, i128 trail, int unit) {
 // The print that moves a trailing stop: lowest for a sell, highest for a buy (may be < 1).
 inline i128 moving_price(const Order* o, i128 tick) {
   const OrderTerms& t = o->terms();
+  if (t.activation_price) return t.activation_price;
   bool bp = t.trail_unit == TrailUnit::BASIS_POINTS_;
   if (o->is_buy()) {
     i128 target = static_cast<i128>(t.stop_price) - tick;
@@ -35,6 +36,12 @@ inline i128 moving_price(const Order* o, i128 tick) {
   i128 target = static_cast<i128>(t.stop_price) + tick;
   return bp ? ceil_div(target * kWholeBp, static_cast<i128>(kWholeBp) - t.trail)
             : target + t.trail;
+}
+
+// The price that triggers a stop. None reaches that of one that is not activated.
+inline int64_t trigger_level(const Order* o) {
+  if (o->terms().activation_price) return o->is_buy() ? kPriceMax + 1 : 0;
+  return o->terms().stop_price;
 }
 
 // An order in a set that is sorted by a price, then by age.
@@ -65,7 +72,7 @@ class StopIndex {
   void add(Order* o, int64_t tick) {
     Extras& e = *o->own_extras;
     if (o->flags & kTriggerFlags) sources_ = std::size(by_source_);
-    waiting_with(o).insert({e.terms.stop_price, o->order_id, o});
+    waiting_with(o).insert({trigger_level(o), o->order_id, o});
     if (!e.terms.trail) return;
     // No print lies outside these bounds.
     e.moving_price = static_cast<int64_t>(std::clamp<i128>(moving_price(o, tick), 0, kPriceMax + 1));
@@ -83,7 +90,7 @@ class StopIndex {
       e.trigger_price = 0;
       return;
     }
-    waiting_with(o).erase({e.terms.stop_price, o->order_id, o});
+    waiting_with(o).erase({trigger_level(o), o->order_id, o});
     if (e.terms.trail) (o->is_buy() ? falling_ : rising_).erase({e.moving_price, o->order_id, o});
   }
   // All that wait, in no order.
@@ -95,14 +102,13 @@ class StopIndex {
     }
     for (auto& stop : triggered) f(stop.order);
   }
-  // Stops watching, and hands over, the stops that a price triggers. `source` is their trigger flag,
+  // The waiting stops that a price reaches. `source` is their trigger flag,
   // 0 for trades. What is handed over holds until the next price.
-  const std::vector<Order*>& take_triggered_by(int64_t price, int source) {
+  const std::vector<Order*>& reached_by(int64_t price, int source) {
     found_.clear();
     if (source && sources_ == 1) return found_;
     find_up_to(watchers(source).rises, price);
     find_from(watchers(source).falls, price);
-    for (Order* o : found_) discard(o);
     return found_;
   }
   // The trailing stops that a print moves, in no order.

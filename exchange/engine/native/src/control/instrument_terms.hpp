@@ -29,7 +29,7 @@ inline const char* terms_fault(State& s, const Instrument& i, const Instrument* 
 inline bool is_off_tick(const Instrument& i, const Order* o) {
   const OrderTerms& t = o->terms();
   if (!o->is_midpoint() && o->price % tick_at(i, o->price)) return true;
-  if (t.peg_offset % i.tick_size || t.peg_limit % i.tick_size) return true;
+  if (t.peg_offset % i.tick_size || t.peg_limit % i.tick_size || t.activation_price % i.tick_size) return true;
   return (o->is_waiting || o->is_suspended()) &&
          (t.stop_price % i.tick_size || (t.trail_unit == TrailUnit::PRICE_ && t.trail % i.tick_size));
 }

@@ -26,7 +26,7 @@ inline Reason refuse_changed_terms(const Listing& l, const Order* o, int64_t ord
                                    const ChangedTerms& c) {
   const Instrument& i = l.instrument;
   if (c.stop_price) {
-    if (!o->awaits_stop()) return R::STOP_PRICE_NOT_ALLOWED_;
+    if (!o->awaits_stop() || o->terms().activation_price) return R::STOP_PRICE_NOT_ALLOWED_;
     if (is_invalid_stop_price(i, c.stop_price)) return R::INVALID_STOP_PRICE_;
   }
   if (c.trail) {

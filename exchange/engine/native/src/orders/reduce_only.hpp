@@ -21,6 +21,22 @@ bool is_sized_at_release(const Listing& l, const AnyOrder& o, const OrderTerms& 
   return l.perpetual && !o.price && t.parent_cl_ord_id.empty() && o.flags & OrderFlag::REDUCE_ONLY_ && (t.stop_price || t.trail);
 }
 
+// R18.6: whether a waiting stop is exempt from the size of the position.
+template <class AnyOrder>
+bool awaits_position(const State& s, const AnyOrder& o, const OrderTerms& t) {
+  if (!(t.more_flags & OrderFlag::AWAITS_POSITION_)) return false;
+  i128 position = s.position(o.account_id, o.instrument_id);
+  return o.side == Side::SELL_ ? position >= 0 : position <= 0;
+}
+
+// Clears AWAITS_POSITION if the position is there, so that the stop ends with it.
+[[gnu::noinline]] inline void note_position(const State& s, Emitter& out, Order* o) {
+  if (!(o->terms().more_flags & OrderFlag::AWAITS_POSITION_)) return;
+  if (room_to_reduce(s, o->account_id, o->instrument_id, o->side) < (o->price ? o->leaves_qty : 1)) return;
+  o->own_extras->terms.more_flags &= ~uint32_t{OrderFlag::AWAITS_POSITION_};
+  out.emit(TermsChanged{o->state(), o->terms()});
+}
+
 // Brings the reduce-only orders of an account into line with its position.
 inline void trim(State& s, Emitter& out, uint32_t account_id, uint32_t instrument_id) {
   Line* held = s.account(account_id)->find(instrument_id);
@@ -28,6 +44,11 @@ inline void trim(State& s, Emitter& out, uint32_t account_id, uint32_t instrumen
   auto next = s.reduce_only.lower_bound({instrument_id, account_id, 0, nullptr});
   while (next != s.reduce_only.end() && next->is_of(account_id, instrument_id)) {
     Order* o = next->order;
+    if (o->leaves_qty && o->is_waiting && awaits_position(s, *o, o->terms())) {
+      note_position(s, out, o);
+      ++next;
+      continue;
+    }
     i128 room = room_to_reduce(s.at(instrument_id), held->qty, o->side);
     if (o->leaves_qty && !room) {
       // Later fills of its entry would have no exit.

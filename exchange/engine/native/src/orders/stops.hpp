@@ -3,14 +3,15 @@
 
 #include "control/price_bands.hpp"
 #include "orders/market_cost.hpp"
+#include "orders/reduce_only.hpp"
 
 namespace lockstep {
 
 inline constexpr int64_t kOutOfRange = INT64_MAX;
 
-// Where a trailing stop begins: as given, else away from the mark.
+// Where a trailing stop begins: as given, else away from its activation price or the mark.
 inline int64_t first_stop_price(const Listing& l, int side, const OrderTerms& t) {
-  int64_t price = l.mark();
+  int64_t price = t.activation_price ? t.activation_price : l.mark();
   if (t.stop_price || !price) return t.stop_price;
   i128 found = trailed(side, l.instrument.tick_size, price, t.trail, t.trail_unit);
   if (found > INT64_MAX || found < INT64_MIN) return kOutOfRange;
@@ -19,6 +20,15 @@ inline int64_t first_stop_price(const Listing& l, int side, const OrderTerms& t)
 inline void mark_triggered(Listing& l, Order* o, int64_t extreme, int64_t price) {
   int64_t passed = extreme - o->terms().stop_price;
   l.stops.add_triggered(o, passed > 0 ? -passed : passed, price);
+}
+inline void trigger_waiting(Listing& l, Order* o, int64_t extreme, int64_t price) {
+  l.stops.discard(o);
+  mark_triggered(l, o, extreme, price);
+}
+// A protected stop ignores prints that are far from the supplied mark.
+inline bool heeds(const Listing& l, const Order* o, int64_t price) {
+  int64_t mark = l.supplied.mark.mark_price, most = o->terms().trigger_protect_bp;
+  return !most || !mark || i128{std::abs(price - mark)} * kWholeBp <= i128{mark} * most;
 }
 // R7.1: the static band may have moved since a stop was entered: its limit stays inside.
 inline void keep_in_band(State& s, Emitter& out, Listing& l, Order* o) {
@@ -52,11 +62,11 @@ inline int64_t watched_price(const Listing& l, const Order* o) {
   const SuppliedMark& supplied = l.supplied.mark;
   if (o->flags & OrderFlag::TRIGGER_ON_INDEX_) return supplied.index_price;
   if (o->flags & OrderFlag::TRIGGER_ON_MARK_ && supplied.mark_price) return supplied.mark_price;
-  return l.last_price ? l.mark() : 0;
+  return l.last_price && heeds(l, o, l.mark()) ? l.mark() : 0;
 }
 
 inline bool stop_waits(const Order* o, int64_t last) {
-  int64_t stop = o->terms().stop_price;
+  int64_t stop = trigger_level(o);
   return !last || (o->waits_for_rise() ? last < stop : last > stop);
 }
 // R9.4: lets the stops wait on that a revised trade triggered and that were not released yet.
@@ -70,31 +80,40 @@ inline void take_back_print(Listing& l, int64_t price) {
     l.stops.add(o, l.instrument.tick_size);
   }
 }
-// Lets a stop that stands nowhere wait, or act at once if the last trade triggers it.
-inline void place_stop(State& s, Emitter& out, Listing& l, Order* o) {
-  o->is_waiting = true;
-  s.keep(o);
-  int64_t last = watched_price(l, o);
-  if (stop_waits(o, last))
-    l.stops.add(o, l.instrument.tick_size);
-  else if (l.phase == Phase::CONTINUOUS_)
-    release(s, out, l, o, last);
-  else
-    mark_triggered(l, o, last, last);
-}
 inline void trail_stop(State& s, Listing& l, Order* o, int64_t price) {
   OrderTerms& t = o->own_extras->terms;
   int64_t tick = l.instrument.tick_size;
   l.stops.discard(o);
-  auto stop = static_cast<int64_t>(trailed(o->side, tick, price, t.trail, t.trail_unit));
+  i128 away = trailed(o->side, tick, price, t.trail, t.trail_unit), former = t.stop_price;
+  auto stop = static_cast<int64_t>(o->is_buy() ? std::min(away, former) : std::max(away, former));
   if (o->price) {
     i128 limit = static_cast<i128>(o->price) + stop - t.stop_price;
     i128 most = kPriceMax / tick * tick;
     s.set_price(o, static_cast<int64_t>(std::min(std::max<i128>(limit, tick), most)));
   }
   t.stop_price = stop;
+  t.activation_price = 0;
   o->last_ts_ns = s.now_ns();
   l.stops.add(o, tick);
+}
+// Lets a stop that stands nowhere wait, or act at once if the last trade triggers it.
+inline void place_stop(State& s, Emitter& out, Listing& l, Order* o) {
+  o->is_waiting = true;
+  s.keep(o);
+  note_position(s, out, o);
+  int64_t last = watched_price(l, o);
+  if (stop_waits(o, last)) {
+    l.stops.add(o, l.instrument.tick_size);
+    int64_t start = o->terms().activation_price;
+    if (start && last && (o->is_buy() ? last <= start : last >= start)) {
+      trail_stop(s, l, o, last);
+      out.emit(TermsChanged{o->state(), o->terms()});
+    }
+  } else if (l.phase == Phase::CONTINUOUS_) {
+    release(s, out, l, o, last);
+  } else {
+    mark_triggered(l, o, last, last);
+  }
 }
 // Shows the prints since the last round to the waiting stops.
 inline void take_prints(State& s, Emitter& out, Listing& l) {
@@ -111,10 +130,11 @@ inline void take_prints(State& s, Emitter& out, Listing& l) {
   for (int64_t price : l.prints) {
     for (int source : {0, int{OrderFlag::TRIGGER_ON_MARK_}}) {
       if (source && l.supplied.mark.mark_price) break;
-      for (Order* o : l.stops.take_triggered_by(price, source))
-        mark_triggered(l, o, o->waits_for_rise() ? *high : *low, price);
+      for (Order* o : l.stops.reached_by(price, source))
+        if (heeds(l, o, price)) trigger_waiting(l, o, o->waits_for_rise() ? *high : *low, price);
     }
     for (Order* o : l.stops.moved_by(price)) {
+      if (!heeds(l, o, price)) continue;
       trail_stop(s, l, o, price);
       moved.push_back({o->order_id, o});
     }
@@ -128,13 +148,20 @@ inline void take_prints(State& s, Emitter& out, Listing& l) {
 inline void show_supplied(Listing& l) {
   auto show = [&](int source, int64_t price) {
     if (!price) return;
-    for (Order* o : l.stops.take_triggered_by(price, source)) {
-      mark_triggered(l, o, price, price);
+    for (Order* o : l.stops.reached_by(price, source)) {
+      trigger_waiting(l, o, price, price);
       l.book.mark();
     }
   };
   show(OrderFlag::TRIGGER_ON_MARK_, l.supplied.mark.mark_price);
   show(OrderFlag::TRIGGER_ON_INDEX_, l.supplied.mark.index_price);
+  int64_t last = l.last_price && l.supplied.mark.mark_price ? l.mark() : 0;
+  if (!last) return;
+  for (Order* o : l.stops.reached_by(last, 0)) {
+    if (!o->terms().trigger_protect_bp || !heeds(l, o, last)) continue;
+    trigger_waiting(l, o, last, last);
+    l.book.mark();
+  }
 }
 
 // R3.7: exits must cover the fills so far before anything else trades.

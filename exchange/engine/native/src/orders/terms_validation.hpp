@@ -79,11 +79,23 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   bool immediate = o.time_in_force == TimeInForce::IOC_ || o.time_in_force == TimeInForce::FOK_;
   bool stops = is_stop(type), trails = is_trailing(type), pegged = type == OrdType::PEGGED_;
   if (t.more_flags & ~kMoreFlags[s.rules_version]) return R::INSTRUCTION_NOT_SUPPORTED_;
+  auto misplaced = [&](const char* problem) -> Reason {
+    s.perpetuals.refusal = problem;
+    return R::INVALID_COMBINATION_;
+  };
+  if (t.activation_price && (!trails || t.stop_price))
+    return misplaced("activation_price needs a trailing stop without a stop price");
+  if (t.trigger_protect_bp && (!stops || o.flags & OrderFlag::TRIGGER_ON_INDEX_))
+    return misplaced("trigger_protect_bp needs a stop that does not watch the index");
+  if (t.more_flags & OrderFlag::AWAITS_POSITION_ &&
+      !(stops && o.flags & OrderFlag::REDUCE_ONLY_ && t.parent_cl_ord_id.empty() && l.perpetual))
+    return misplaced("awaits_position needs a reduce-only stop in a perpetual, outside a bracket");
   if (trails && !t.trail) return R::TRAIL_REQUIRED_;
   if (!trails && (t.trail || t.trail_unit)) return R::TRAIL_NOT_ALLOWED_;
-  if (stops && !t.stop_price && (!trails || !l.mark())) return R::STOP_PRICE_REQUIRED_;
+  if (stops && !t.stop_price && !t.activation_price && (!trails || !l.mark())) return R::STOP_PRICE_REQUIRED_;
   if (!stops && t.stop_price) return R::STOP_PRICE_NOT_ALLOWED_;
   if (t.stop_price && is_invalid_stop_price(i, t.stop_price)) return R::INVALID_STOP_PRICE_;
+  if (t.activation_price && is_invalid_stop_price(i, t.activation_price)) return R::INVALID_STOP_PRICE_;
   if (t.trail) {
     if (!is_TrailUnit(t.trail_unit) || is_invalid_trail(i, t.trail, t.trail_unit))
       return R::INVALID_TRAIL_;
@@ -116,7 +128,7 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   }
   // The entry of an exit has yet to open the position.
   bool awaits_entry = !t.parent_cl_ord_id.empty() && s.rules_version >= kRules10 && !l.is_pair;
-  if ((o.flags & OrderFlag::REDUCE_ONLY_) && !awaits_entry &&
+  if ((o.flags & OrderFlag::REDUCE_ONLY_) && !awaits_entry && !awaits_position(s, o, t) &&
       (is_sized_at_release(l, o, t) ? 1 : o.order_qty) > room_to_reduce(s, o.account_id, o.instrument_id, o.side))
     return R::REDUCE_ONLY_WOULD_INCREASE_;
   const Line* held = s.account(o.account_id)->find(o.instrument_id);

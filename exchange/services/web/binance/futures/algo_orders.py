@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from decimal import Decimal
 from typing import Literal
 
@@ -10,11 +11,13 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.errors import invalid
 from exchange.model.enums import OrderFlag
+from exchange.model.orders.order_limits import WHOLE_BP
 from exchange.model.units import QTY_MAX
+from exchange.model.versions.rules_version import RULES_11
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
-from exchange.services.web.binance.errors import CANCEL_REJECTED, ORDER_REJECTED
+from exchange.services.web.binance.errors import CANCEL_REJECTED, ORDER_REJECTED, not_served
 from exchange.services.web.binance.futures.order_entry import cancel_live, live_orders
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, stored_algo_view
 from exchange.services.web.binance.futures.tickets import AlgoTicket
@@ -66,11 +69,36 @@ async def _whole_position(call: Caller, pair: Pair) -> Decimal:
         most = pair.quantity(row.max_order_qty)
         detail = f"closePosition: {size} is above the largest order, {most}; place several stops"
         raise Problem(422, "ABOVE_MAX_ORDER_QTY", detail)
+    entries = [] if held else await live_orders(call, pair.symbol, released=True)
+    held += sum(order.leaves_qty for _, order in entries)
     qty = min(row.max_order_qty, max(QTY_MAX, held * GROWTH_MAX))
     return Decimal(pair.quantity(qty - qty % row.lot_size))
 
 
+async def _add_conditions(call: Caller, params: AlgoTicket, command: pb.NewOrder) -> None:
+    """Add the terms that need rules version 11. A stop on the mark is protected without them."""
+    if not await call.gateway.rules.reaches(call.ctx.shard_of(command.symbol), RULES_11):
+        on_trades = not command.flags & OrderFlag.TRIGGER_ON_MARK
+        if command.terms.activation_price or (params.price_protect and on_trades):
+            raise not_served("activatePrice or priceProtect before rules version 11")
+        return
+    if command.flags & OrderFlag.REDUCE_ONLY:
+        command.terms.more_flags |= OrderFlag.AWAITS_POSITION
+    if params.price_protect:
+        (contract,) = await call.ctx.client.perpetuals([command.symbol])
+        command.terms.trigger_protect_bp = math.ceil(Decimal(contract.terms.price_band) * WHOLE_BP)
+
+
+async def _check_activation(call: Caller, pair: Pair, side: int, start: int) -> None:
+    last = (await call.ctx.client.get_instrument(pair.symbol)).last_px
+    if last and (last < start if side == api.SIDE_BUY else last > start):
+        where = f"{'above' if side == api.SIDE_BUY else 'below'} the market at {pair.price(last)}"
+        raise Problem(422, "WOULD_TRIGGER", f"activatePrice {pair.price(start)} cannot be {where}")
+
+
 async def _check_trigger(call: Caller, pair: Pair, command: pb.NewOrder) -> None:
+    if command.terms.activation_price:
+        await _check_activation(call, pair, command.side, command.terms.activation_price)
     if not command.flags & OrderFlag.TRIGGER_ON_MARK:
         await check_trigger(call, pair, command, field="triggerPrice")
         return
@@ -86,12 +114,15 @@ async def place(call: Caller, params: AlgoTicket) -> Json:
     pair, name = await call.pairs.get(params.symbol), params.client_algo_id
     quantity = await _whole_position(call, pair) if params.close_position else params.quantity
     command = params.command(pair, call.account(), quantity)
+    await _add_conditions(call, params, command)
     try:
         await _check_trigger(call, pair, command)
     except Problem:
         if name and (earlier := await last_use(call, pair.symbol, name)):
             if command.flags & OrderFlag.REDUCE_ONLY:  # it was sized at its release
                 command.order_qty = min(command.order_qty, earlier.order.order_qty)
+            if command.terms.activation_price and command.tags == earlier.order.tags:
+                command.terms.stop_price = earlier.order.terms.stop_price  # it has trailed since
             if orders.is_retry_of(command, earlier.order):
                 return stored_algo_view(pair, earlier)
         raise

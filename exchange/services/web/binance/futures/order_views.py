@@ -76,7 +76,7 @@ def order_view(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "closePosition": read_tags(row.tags).kind == CLOSE_POSITION,
         "positionSide": "BOTH",
         "workingType": "MARK_PRICE" if row.flags & OrderFlag.TRIGGER_ON_MARK else "CONTRACT_PRICE",
-        "priceProtect": False,
+        "priceProtect": bool(row.terms.trigger_protect_bp),
         "priceMatch": "NONE",
         "selfTradePreventionMode": spot.get("selfTradePreventionMode")
         or STP_NAMES.get(read_tags(row.tags).stp or pair.instrument.stp_default, "NONE"),
@@ -109,6 +109,8 @@ def algo_view(pair: Pair, row: Row, cancel_reason: int = 0, *, is_triggered: boo
     }
     if row.terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS:
         fields["callbackRate"] = decimal_text(row.terms.trail, PERCENT_DECIMALS)
+    if start := row.terms.activation_price or read_tags(row.tags).act:
+        fields["activatePrice"] = pair.price(start)
     return fields
 
 

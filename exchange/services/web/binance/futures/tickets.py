@@ -83,7 +83,10 @@ class _Terms(OneSymbol, frozen=True):
         if self.good_till_date:
             command.expire_time.FromNanoseconds(start_ns(self.good_till_date))
         kind = CLOSE_POSITION if self.close_position else FUTURES
-        command.tags = Tags(kind=kind, stp=command.stp_mode, name=command.cl_ord_id).text()
+        start = command.terms.activation_price
+        command.tags = Tags(
+            kind=kind, stp=command.stp_mode, act=start, name=command.cl_ord_id
+        ).text()
         return command
 
 
@@ -128,6 +131,9 @@ class AlgoTicket(_Terms, frozen=True):
         kind = one_of(self.type, ALGO_TYPES, "type")
         self._check(kind)
         pair.price_units(self.trigger_price, "triggerPrice")  # for the field's name in errors
+        if (start := self.activate_price) is not None:
+            check_given(kind, ("activatePrice", start, kind.startswith("TRAILING")))
+            pair.price_units(start, "activatePrice")
         trail = field_units(self.callback_rate, PERCENT_DECIMALS, "callbackRate")
         if self.callback_rate is not None and not 0 < trail <= CALLBACK_BP_MAX:
             raise invalid("callbackRate", f"{self.callback_rate} is not from 0.01 to 10 percent")
@@ -138,6 +144,7 @@ class AlgoTicket(_Terms, frozen=True):
             quantity=quantity,
             client_order_id=self.client_algo_id,
             stop_price=self.trigger_price,
+            activation_price=start,
             trail_basis_points=trail or None,
             trigger_on_mark=self.working_type == "MARK_PRICE",
         )
@@ -145,11 +152,8 @@ class AlgoTicket(_Terms, frozen=True):
     def _check(self, kind: str) -> None:
         """With `closePosition` a quantity is ignored, since some clients always send one."""
         trails, has_limit = kind.startswith("TRAILING"), not kind.endswith("MARKET")
-        on_mark = self.working_type == "MARK_PRICE"
-        if self.activate_price is not None or (trails and on_mark):
-            raise not_served("a trailing stop with activatePrice or MARK_PRICE")
-        if self.price_protect and not on_mark:
-            raise not_served("priceProtect without workingType MARK_PRICE")
+        if trails and self.working_type == "MARK_PRICE":
+            raise not_served("a trailing stop with workingType MARK_PRICE")
         if trails or has_limit:
             check_given(kind, ("closePosition", self.close_position or None, False))
         check_given(

@@ -10,7 +10,12 @@ export const AMENDABLE_TERMS = {
   displayQuantity: "Display size",
 };
 export const FORCED = { LIQUIDATION: "Liquidation", ADL: "Deleveraging" };
-const NUMBERS = { ...AMENDABLE_TERMS, minQuantity: "Minimum fill", cashAmount: "Amount" };
+const NUMBERS = {
+  ...AMENDABLE_TERMS,
+  minQuantity: "Minimum fill",
+  cashAmount: "Amount",
+  activationPrice: "Starts at",
+};
 const FLAGS = {
   parentClientOrderId: "Exit",
   ocoClientOrderId: "OCO",
@@ -24,6 +29,8 @@ const FLAGS = {
   shortExempt: "Short exempt",
   triggerOnMark: "On mark",
   triggerOnIndex: "On index",
+  triggerProtectBp: "Protected trigger",
+  awaitsPosition: "Waits for its position",
 };
 
 function termsOf(order) {

@@ -33,7 +33,7 @@ def test_more_flags_are_read_from_version_11_and_must_be_known(engine):
 
 def test_the_flags_of_each_rules_version():
     """Those of a released version never change: its logs must replay the same."""
-    assert MORE_FLAGS[8:] == [0, 0, 0, 0]
+    assert MORE_FLAGS[8:] == [0, 0, 0, 65536]
     assert {flag.bit for flag in FLAGS} == set(OrderFlag) - {OrderFlag.PRICE_SCALED}
 
 
@@ -44,7 +44,7 @@ def test_each_extension_of_the_terms_follows_the_one_before():
     flagged = encode_command(with_terms(ORDER, min_qty=1, more_flags=1 << 16))
 
     assert cash[len(plain) :] == b"\xff\x02" + bytes(16)
-    assert flagged[len(plain) :] == b"\xff" + bytes(17) + b"\xff\x00\x00\x01\x00"
+    assert flagged[len(plain) :] == b"\xff" + bytes(17) + b"\xff\x00\x00\x01\x00" + bytes(12)
     needs = [[*extended_kinds(one, 8).values()] for one in (plain, cash, flagged)]
     assert needs == [[], [9], [11]]
     assert (extended_kinds(cash, RULES_10), extended_kinds(flagged, RULES_11)) == ({}, {})
