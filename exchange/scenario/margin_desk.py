@@ -42,6 +42,22 @@ class MarginDesk:
         self._names = names
         self._parties = parties
 
+    def statements(self) -> dict[str, Callable[[Words], list[Event]]]:
+        """The commands by their word."""
+        return {
+            "margin": self.margin,
+            "mark": self.mark,
+            "owe": self.owe,
+            "exercise": self.exercise,
+            "settle": self.settle,
+            "dividend": self.dividend,
+            "ex_date": self.ex_date,
+            "matching": self.matching,
+            "price_protection": self.price_protection,
+            "ipo": self.ipo,
+            "runaway": self.runaway,
+        }
+
     def margin(self, words: Words) -> list[Event]:
         """`margin SYMBOL [initial=50%] [maintenance=25%] [initial_amount=500] ...`."""
         keys = words.keys

@@ -127,17 +127,7 @@ class _Run:
             "restrict": limits.restrict,
             "unrestrict": limits.unrestrict,
             "adv": limits.volume,
-            "margin": margins.margin,
-            "mark": margins.mark,
-            "owe": margins.owe,
-            "exercise": margins.exercise,
-            "settle": margins.settle,
-            "dividend": margins.dividend,
-            "ex_date": margins.ex_date,
-            "matching": margins.matching,
-            "price_protection": margins.price_protection,
-            "ipo": margins.ipo,
-            "runaway": margins.runaway,
+            **margins.statements(),
             **PerpetualDesk(self._venue, names, parties).statements(),
         }
         self._differences: list[Difference] = []

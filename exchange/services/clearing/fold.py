@@ -25,7 +25,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
 from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
-from exchange.model.money.perpetual import MarginMoved, PerpetualChanged
+from exchange.model.money.perpetual import MarginMoved, MarginWarning, PerpetualChanged
 from exchange.model.money.transfer import WithdrawalHoldChanged
 from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
@@ -34,6 +34,7 @@ from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.versions.rules_version import RulesActivated
 from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounts.currencies import before_listing
+from exchange.services.clearing.accounts.forced_trades import stored_flags
 from exchange.services.clearing.accounts.moves import Moves
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import (
@@ -71,6 +72,7 @@ _OTHERS = (
     LiquidationOrdered,
     MarginMoved,
     MarginTermsChanged,
+    MarginWarning,
     MarkChanged,
     OptionExercised,
     PerpetualChanged,
@@ -174,7 +176,7 @@ class _Command:
                 head = event.trade_id, books.now_ns, event.instrument_id
                 buy, sell = event.buy, event.sell
                 row = (*head, buy.account_id, sell.account_id, event.price, event.qty)
-                of_orders = buy.ord_type, sell.ord_type, buy.flags, sell.flags
+                of_orders = buy.ord_type, sell.ord_type, stored_flags(buy), stored_flags(sell)
                 orders = {event.trade_id: (buy.order_id, sell.order_id)}
                 trades.clear(books, [row + of_orders], self._fees, orders)
                 relay_deleveraging(books, event)
@@ -225,7 +227,7 @@ class _Command:
                 self._is_revision = True
                 corporate_actions.declare_owed(books)
                 bonds.declare_coupon(books, market.instruments[event.instrument_id])
-            case risk.MarginCall() | LiquidationOrdered() | RunawayAlert():
+            case risk.MarginCall() | MarginWarning() | LiquidationOrdered() | RunawayAlert():
                 relay(books, event)
             case ev.TradingDayChanged():
                 timetable.close(books)

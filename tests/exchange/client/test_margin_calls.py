@@ -203,6 +203,7 @@ async def test_liquidation_notice_reports_the_equity(ops, alice, bob):
     notices = await eventually(alice.risk_notices)
     assert (notices[-1].kind, notices[-1].symbol) == ("liquidation", "ABC")
     assert "equity of 1000 USD" in notices[-1].text
+    assert (await alice.get_order(order_id=notices[-1].order_id)).source == "liquidation"
 
 
 async def test_fixed_fees_and_account_flags_come_back_as_they_were_set(ops, alice, bob):

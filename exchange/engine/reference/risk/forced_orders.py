@@ -28,6 +28,8 @@ from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CommandKind, NewOrder
 from exchange.model.enums import CancelReason, OrdType, Side, StpMode, TimeInForce
 from exchange.model.event import Accepted, EventKind
+from exchange.model.orders.forced import LIQUIDATION
+from exchange.model.versions.rules_version import RULES_11
 
 
 class Forced(NamedTuple):
@@ -70,7 +72,9 @@ def force(state: State, out: Emitter, account_id: int, listing: Listing, positio
     """Enter the venue's order that closes a signed quantity; returns how much it closed."""
     if not (qty := forced_qty(listing, position)):
         return 0
-    order = accept_forced(state, out, account_id, listing, Forced(-qty if position > 0 else qty))
+    source = LIQUIDATION if state.rules_version >= RULES_11 else ""
+    forced = Forced(-qty if position > 0 else qty, source=source)
+    order = accept_forced(state, out, account_id, listing, forced)
     match(state, out, listing, order)
     if order.leaves_qty:
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)

@@ -71,7 +71,7 @@ def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
         return
     guard = listing.guard
     guard.supplied_ns, guard.scenarios = state.now_ns, ()
-    price = listing.supplied.mark.mark_price or _near_index(listing, guard.valuation.price)
+    price = listing.supplied.mark.mark_price or near_index(listing, guard.valuation.price)
     follow_price(state, out, listing, price)
 
 
@@ -105,7 +105,7 @@ def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
         target = max(min(bid, valuation.price), min(target, max(ask or target, valuation.price)))
     else:
         return
-    target = _near_index(listing, target)
+    target = near_index(listing, target)
     if not valuation.low < target < valuation.high:
         price = centered(listing, valuation.price).held(target)
         publish(state, out, listing, centered(listing, price))
@@ -116,7 +116,7 @@ def _is_quoted(listing: Listing) -> bool:
     return listing.phase == Phase.CONTINUOUS and 0 < bid < ask <= bid + width_at(listing, bid)
 
 
-def _near_index(listing: Listing, price: int) -> int:
+def near_index(listing: Listing, price: int) -> int:
     """A current index price decides, but a future has a basis."""
     index = listing.supplied.mark.index_price
     if not index or listing.underlying:

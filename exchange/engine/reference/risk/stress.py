@@ -13,7 +13,7 @@ from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.margin import maintenance
 from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.price_guard import _near_index, centered
+from exchange.engine.reference.risk.price_guard import centered, near_index
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.stress_views import (
     DISTANCE_MAX,
@@ -73,7 +73,7 @@ def _suppose(state: State, row: SuppliedMark, undo: ExitStack) -> None:
     undo.callback(setattr, listing, "supplied", listing.supplied)
     undo.callback(setattr, listing.guard, "valuation", valuation)
     listing.supplied = replace(listing.supplied, mark=row)
-    price = _near_index(listing, valuation.price) if valuation.protection_bp else 0
+    price = near_index(listing, valuation.price) if valuation.protection_bp else 0
     if not valuation.low < price < valuation.high:
         listing.guard.valuation = centered(listing, price)
 

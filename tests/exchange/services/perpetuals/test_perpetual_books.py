@@ -67,6 +67,8 @@ async def test_funding_and_a_liquidation_on_statements(tmp_path, start):
         names = "opening_value realised unrealised_change income accruals other_changes value"
         summary = await statement(desk, "alice", "Summary", names, **day)
         assert summary == ["120.00 -70.00 -20.00 -5.16 0.00 0.00 24.84"]
+        assert await statement(desk, "alice", "Trades", "forced") == ["", "liquidation"]
+        assert await statement(desk, "bob", "Trades", "forced") == ["", ""]
 
 
 async def test_a_deficit_is_insured_and_shared(tmp_path):
@@ -140,10 +142,13 @@ async def test_a_member_is_told_of_deleveraging(tmp_path, monkeypatch):
     config = {"clearing": {"smtp": smtp, "notify": [{"member": "bob", "email": "ops@bob.test"}]}}
     async with open_desk(tmp_path, config=config) as desk:
         await opened(desk)
+        await set_index(desk.admin, "189")
+        await eventually(desk.client("bob").risk_notices)
         await set_index(desk.admin, "80")
         await closed(desk.admin, "bob")
         await desk.idle()
         rows = await desk.venue.context("clearing").stores[0].rows(NOTICES.select())
     notices = {one["type"]: one["data"] for one in (json.loads(row.body) for row in rows)}
+    assert notices["account_margin.warning"]["equity"] == "110"
     told = notices["account_margin.deleveraged"]
     assert (told["symbol"], told["qty"], told["price"]) == (PERP, "10", "90")

@@ -71,7 +71,7 @@ struct Forced {
 inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
   int64_t qty = forced_qty(l, position);
   if (!qty) return 0;
-  Order* o = accept_forced(s, out, account_id, l, {position > 0 ? -qty : qty});
+  Order* o = accept_forced(s, out, account_id, l, {position > 0 ? -qty : qty, "LIQ", s.rules_version >= kRules11 ? "liquidation" : ""});
   match(s, out, l, o);
   if (o->leaves_qty) cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   return o->cum_qty;
