@@ -73,9 +73,18 @@ def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -
 
 
 def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
-    """Check a final settlement price."""
+    """Check a final settlement price. It also settles a future whose price the engine doubted."""
     contract = books.market.instrument(request.symbol)
-    if contract.instrument_id not in books.expiries or contract.asset_class == AssetClass.BOND:
+    withheld = {
+        key: effect
+        for key, effect in books.effects.items()
+        if effect.action == "retire"
+        and effect.arguments["instrument"] == contract.instrument_id
+        and effect.error
+        and contract.asset_class == AssetClass.FUTURE
+    }
+    awaits_price = withheld or contract.instrument_id in books.expiries
+    if not awaits_price or contract.asset_class == AssetClass.BOND:
         raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
     priced = books.market.instruments.get(contract.option.underlying_id, contract)
     price = fields.price(request.price, priced)
@@ -84,6 +93,10 @@ def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
 
     def apply() -> str:
         books.final_prices.put(contract.instrument_id, price)
+        for key, effect in withheld.items():
+            effect.attempt, effect.error = effect.attempt + 1, ""
+            effect.arguments["price"] = price
+            books.effects.put(key, effect)
         return f"{contract.symbol} will settle with {priced.symbol} at {request.price}"
 
     return apply

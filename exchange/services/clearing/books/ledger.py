@@ -16,7 +16,7 @@ import sqlalchemy as sa
 
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.transfer import LEGS_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.market import Market
@@ -145,6 +145,13 @@ class Books:
     def has_risk_model(self, instrument: Instrument) -> bool:
         """Whether the instrument's shard runs rules version 10 or later."""
         return self.market.traded_on.get(instrument.instrument_id, 0) in self.engine_rules
+
+    def close_out_price(self, instrument: Instrument) -> int:
+        """From rules version 11 a current supplied mark, as in margin; else the last price."""
+        key, market = instrument.instrument_id, self.market
+        is_valued = self.engine_rules.get(market.traded_on.get(key, 0), 0) >= RULES_11
+        supplied = market.supplied.get(key) if is_valued else None
+        return (supplied.mark.mark_price if supplied else 0) or market.mark(instrument)
 
     def note_rules(self, shard: int, version: int) -> None:
         """Follow the rules version of a shard."""

@@ -70,7 +70,9 @@ def _close_out(books: Books, member: int, successor: int) -> None:
         if security and security.instrument_id in market.perpetuals:  # not transferable (R18.1)
             continue
         if security:
-            sale = purchase(security, {account: -amount, successor: amount}, market.mark(security))
+            sale = purchase(
+                security, {account: -amount, successor: amount}, books.close_out_price(security)
+            )
             is_future = security.asset_class == AssetClass.FUTURE
             legs += [leg for leg in sale if leg.unit == unit or not is_future]
         elif unit in market.pairs:

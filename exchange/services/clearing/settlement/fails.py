@@ -124,7 +124,7 @@ def _with_premium(books: Books, instrument: Instrument, price: int) -> int:
 
 def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
     instrument = books.market.instruments[one.instrument]
-    price = price or _with_premium(books, instrument, books.market.mark(instrument))
+    price = price or _with_premium(books, instrument, books.close_out_price(instrument))
     qty = max(min(-one.qty, _spare(books, instrument, seller)), 0)
     if qty:
         shares = allocate(books, one, -qty, short_first=True)
@@ -139,7 +139,7 @@ def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
 def _compensate(books: Books, one: Obligation, price: int) -> int:
     """The failing member buys back from the waiting receivers, so nothing needs delivering."""
     instrument, before = books.market.instruments[one.instrument], one.qty
-    price = price or _with_premium(books, instrument, books.market.mark(instrument))
+    price = price or _with_premium(books, instrument, books.close_out_price(instrument))
     for receiver in open_in(books, instrument):
         qty = min(receiver.qty, -one.qty)
         if qty <= 0 or (
