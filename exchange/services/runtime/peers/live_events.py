@@ -27,6 +27,8 @@ async def follow_live(
                 seq = shard.directory_position.seq
             async with shard.client.events(seq, kinds=kinds) as pages:
                 async for page in pages:
+                    if page.batches and page.position.seq > shard.directory_position.seq:
+                        await shard.sync()  # an event may be of an account that is new
                     for batch in page.batches:
                         take(shard, batch)
                     seq = page.position.seq

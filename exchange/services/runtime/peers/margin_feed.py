@@ -50,6 +50,6 @@ class MarginFeed:
         for _, _, event in batch.of_kinds(_KINDS):
             if isinstance(event, MarginCall | MarginWarning):
                 alert = margin_alert(event, shard.directory)
-                for account in ("", alert.account):
+                for account in ("", alert.account) if alert.account else ():
                     for listener in self._listeners.get((alert.member, account), ()):
                         listener(alert, batch.head.ts_ns)

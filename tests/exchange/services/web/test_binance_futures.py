@@ -232,7 +232,6 @@ async def test_refusals_have_the_codes_of_the_futures_api(rig):
     for code, text, answer in [
         (-1121, "ETHBTC", await bid(1, symbol="ETHBTC")),
         (-4061, "hedge", await bid(2900, positionSide="LONG")),
-        (-4015, "autoclose-1", await bid(2900, newClientOrderId="autoclose-1")),
         (-4120, "algoOrder", await bid(2900, type="STOP", stopPrice=1)),
         (-4014, "tick", await bid("2900.0001")),
         (-5022, "POST_ONLY", await bid(3000, timeInForce="GTX")),

@@ -28,7 +28,6 @@ ALGO_NAMES: dict[int, str] = {own: name for name, own in ALGO_TYPES.items()}
 ALGO_NAMES[OrdType.TRAILING_STOP_LIMIT] = "STOP"
 LIFETIMES = ("GTC", "IOC", "FOK", "GTX", "GTD")
 PERCENT_DECIMALS = 2
-FORCED_NAMES = ("autoclose-", "adl_autoclose")
 AS_IN_SPOT = ("symbol", "orderId", "price", "origQty", "executedQty", "side", "stopPrice")
 AS_IN_ORDERS = (
     *("symbol", "side", "positionSide", "timeInForce", "price", "selfTradePreventionMode"),
@@ -52,8 +51,7 @@ def _client_id(row: Row, present: str) -> str:
     """Clients recognise forced orders by Binance's names for them."""
     if cause := forced_cause(row):
         return f"autoclose-{row.order_id}" if cause == LIQUIDATION else "adl_autoclose"
-    name = tags.name if (tags := read_tags(row.tags)).kind in FUTURES_KINDS else present
-    return f"own-{name}" if name.startswith(FORCED_NAMES) else name
+    return tags.name if (tags := read_tags(row.tags)).kind in FUTURES_KINDS else present
 
 
 def order_view(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:

@@ -14,7 +14,6 @@ from exchange.services.web.binance.endpoints import Json, Moment, start_ns
 from exchange.services.web.binance.errors import Refusal, not_served
 from exchange.services.web.binance.futures.order_views import (
     ALGO_TYPES,
-    FORCED_NAMES,
     LIFETIMES,
     PERCENT_DECIMALS,
 )
@@ -56,9 +55,6 @@ class _Terms(OneSymbol, frozen=True):
 
     def _command(self, pair: Pair, account: str, **own: Any) -> pb.NewOrder:
         require_one_way(self.position_side)
-        if (name := own["client_order_id"]).startswith(FORCED_NAMES):
-            detail = f"client order id {name!r} would mark a forced order; choose another"
-            raise Refusal(-4015, "INVALID_FIELD", detail)
         if self.price_match != "NONE":
             raise not_served(f"priceMatch {self.price_match!r}")
         # GTE_GTC ends with the position, as every reduce-only order does here.
