@@ -92,6 +92,9 @@ def test_displayed_units_in_every_command(typed, exctl, monkeypatch):
             in typed(f"order submit --member mm2 {symbol} buy 6 1", 1).stderr
         )
         assert "limit of 7" in typed(f"order submit --member mm2 {symbol} buy 3 1", 1).stderr
+    assert "price protection" in typed("order submit --member mm1 BTC-USD sell 3 1", 1).stderr
+    assert "reference" in typed("band prices BTC-USD").stdout
+    typed("band protect BTC-USD --bp 0")
     typed("order submit --member mm1 BTC-USD sell 3 1")
     [trade] = exctl.json("trades", "BTC-USD")["trades"]
     typed(f"correct {trade['trade_id']} --qty 2 --reason x --yes")

@@ -96,9 +96,15 @@ async def test_supplied_marks_trigger_stops_and_go_stale(ops, alice, bob):
     await ops.set_marks([Mark(symbol="ABC", mark_price="120")], S // 100)
 
     async def is_stale():
-        return (await alice.marks(["ABC"])) == [Mark(symbol="ABC", current_mark="99")]
+        return (await alice.marks(["ABC"])) == [Mark(symbol="ABC", current_mark="120")]
+
+    async def has_alarm():
+        return "no trustworthy price for ABC" in str(await ops.status())
 
     await eventually(is_stale)
+    (row,) = await alice.valuations(["ABC"])
+    assert (row.price, row.source, row.is_stale) == ("120", "lapsed", True)
+    await eventually(has_alarm)
     assert "got 0s" in await refusal(ops.set_marks([Mark(symbol="ABC", mark_price="1")], 0))
     assert "-1 must be above 0" in await refusal(
         ops.set_marks([Mark(symbol="ABC", mark_price="-1")], S)

@@ -204,6 +204,7 @@ async def test_notices_follow_the_choice_and_outlast_an_outage(v):
 
 
 async def test_a_margin_call_is_mailed(v):
+    await v.admin.set_price_protection("ABC", 0)
     await decide(v, "approved")
     rates = {"initial_margin_bp": 1000, "maintenance_margin_bp": 1000}
     limits = AccountLimits(account_type=ACCOUNT_TYPE_MARGIN, **rates)

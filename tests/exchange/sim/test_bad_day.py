@@ -1,0 +1,129 @@
+"""R18, R19: the price that is used, and who loses, in thin books, crashes and outages."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.model.command import EpochStarted
+from exchange.model.money.risk_command import BustTrade
+
+
+def trade(market, buyer, seller, what):
+    symbol, qty, price = what.split()
+    market.submit(seller, symbol, "sell", qty, price)
+    return market.submit(buyer, symbol, "buy", qty, price).trades[0]
+
+
+def index(market, price, symbol="P"):
+    return market.set_mark(symbol, index=price, valid="1d").trades + market.advance("1s").trades
+
+
+def prices(trades):
+    return [(one.buyer, one.price) for one in trades]
+
+
+@pytest.fixture
+def perps(market):
+    """`long` has 10 P at 100 on a wallet of 100, so it is bankrupt at 90."""
+    for symbol in "PQ":
+        market.add_instrument(symbol, asset_class="future")
+        market.set_perpetual(symbol, tiers=[(10**6, 20, "0.01")], default_leverage=20, basis_cap=0)
+        index(market, 100, symbol)
+    market.deposit("insurance", 1_000)
+    for member, money in (("long", 100), ("short", 5_000), ("maker", 5_000)):
+        market.deposit(member, money)
+        market.move_margin(member, "P", money)
+    trade(market, "long", "short", "P 10 100")
+    return market
+
+
+def test_a_resting_order_opens_nothing_on_a_stale_index(perps):
+    perps.submit("maker", "P", "buy", 10, 99)
+    perps.submit("short", "P", "buy", 4, 98)
+    perps.set_mark("P")
+    assert prices(perps.submit("long", "P", "sell", 10, 98).trades) == [("short", 98)]
+
+
+@pytest.mark.parametrize(("hedge", "left"), [(9, 10), (1, 0)])
+def test_a_stale_hedge_shields_a_wallet_up_to_its_value(perps, hedge, left):
+    trade(perps, "maker", "long", f"Q {hedge} 100")
+    perps.submit("maker", "P", "buy", 10, 75)
+    perps.set_mark("Q")
+    index(perps, 75)
+    assert perps.position("long", "P") == left
+
+
+def test_the_fund_pays_slippage_and_the_opening_trade_is_then_final(perps):
+    perps.submit("maker", "P", "buy", 10, 86)
+    assert prices(index(perps, 89)) == [("maker", 86)]
+    assert perps.cash("insurance") == 960
+    assert perps.apply(BustTrade(1, "", "op", "error")).reason == "TRADE_FINAL"
+
+
+def test_deleveraging_waits_a_minute_and_again_after_a_failover(perps):
+    assert index(perps, 89) + perps.advance("50s").trades == []
+    perps.apply(EpochStarted(2, "n2"))
+    assert perps.advance("59s").trades == []
+    assert prices(perps.advance("2s").trades) == [("short", 89)]
+
+
+def test_the_fund_pays_no_more_than_the_budget(perps):
+    perps.set_perpetual("P", fund_budget=30)
+    perps.submit("long", "P", "sell", 10, stop_price=95, flags="trigger_on_mark")
+    perps.submit("short", "P", "buy", 10, 80)
+    assert prices(index(perps, 80)) == [("short", 87)]
+    assert perps.cash("insurance") == 970
+
+
+def test_at_the_open_interest_cap_positions_can_still_be_closed(perps):
+    perps.set_perpetual("P", open_interest_cap=1_000)
+    assert not perps.submit("maker", "P", "buy", 10, 100).reason
+    assert "capped at 1000.00 USD" in perps.submit("short", "P", "sell", 1, 100).detail
+    assert perps.submit("long", "P", "sell", 10, 100).trades
+
+
+def test_hourly_funding_pays_an_eighth_of_the_premium(perps):
+    perps.set_perpetual("P", funding_interval="1h", interest_clamp=0)
+    perps.submit("maker", "P", "buy", 1, "100.8")
+    index(perps, 100)
+    assert str(perps.perpetual("P").funding_rate) == "0.001"
+
+
+@pytest.fixture
+def coin(market):
+    market.add_instrument("C", reference_price=60_000)
+    market.set_price_protection("C")
+    return market
+
+
+def test_nothing_is_sold_to_a_stub_bid(coin):
+    coin.submit("stub", "C", "buy", 5, 6)
+    assert coin.submit("alice", "C", "sell", 1).detail == (
+        "price protection allows no sale below 54000; "
+        "the valuation price is 60000, from the reference price"
+    )
+    coin.submit("alice", "C", "sell", 1, stop_price=59_995)
+    trade(coin, "a", "b", "C 1 59990")
+    assert [one.price for one in coin.open_orders("alice")] == [53_991]
+
+
+def test_the_valuation_price_follows_quotes_but_no_single_trade(coin):
+    trade(coin, "a", "b", "C 1 6")
+    coin.advance("1h")
+    assert coin.mark("C") == 59_400
+    coin.submit("maker", "C", "buy", 5, 41_990)
+    coin.submit("maker", "C", "sell", 5, 42_010)
+    coin.advance("40s")
+    assert prices(coin.submit("alice", "C", "sell", 1).trades) == [("maker", 41_990)]
+
+
+@pytest.mark.parametrize("supplied", [{}, {"index": 100}, {"price": 100}])
+def test_one_lot_sets_no_settlement(market, supplied):
+    market.add_instrument("F", asset_class="future", reference_price=100)
+    trade(market, "a", "b", "F 1000 100")
+    market.end_day()
+    market.set_phase("F", "continuous")
+    market.set_mark("F", supplied.get("price"), index=supplied.get("index"))
+    trade(market, "c", "d", "F 1 300")
+    market.end_day()
+    assert (market.cash("a"), market.mark("F")) == (0, 100)
