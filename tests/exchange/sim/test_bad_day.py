@@ -127,3 +127,28 @@ def test_one_lot_sets_no_settlement(market, supplied):
     trade(market, "c", "d", "F 1 300")
     market.end_day()
     assert (market.cash("a"), market.mark("F")) == (0, 100)
+
+
+def test_a_wait_ends_although_the_largest_loss_changes_its_market(perps):
+    trade(perps, "long", "short", "Q 10 100")
+    index(perps, 90, "Q")
+    for price in (89, 91) * 3:
+        index(perps, price)
+        perps.advance("30s")
+    assert perps.position("long", "P") == perps.position("long", "Q") == 0
+
+
+def test_the_loss_of_a_far_order_cannot_be_withdrawn(coin):
+    coin.set_limits("m", account_type="margin")
+    coin.deposit("m", 90_000)
+    assert not coin.submit("m", "C", "sell", 1, 600).reason
+    with pytest.raises(ValueError, match="insufficient"):
+        coin.deposit("m", -50_000)
+
+
+def test_a_margin_account_can_offer_its_position_after_a_gap(coin):
+    coin.set_limits("m", account_type="margin")
+    coin.deposit("m", 30_000)
+    trade(coin, "m", "b", "C 1 60000")
+    assert coin.submit("m", "C", "sell", 1, 29_000).reason == "PRICE_OUT_OF_BAND"
+    assert not coin.submit("m", "C", "sell", 1, 50_000).reason

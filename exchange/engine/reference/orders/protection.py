@@ -105,8 +105,9 @@ def _can_afford(state: State, listing: Listing, order: NewOrder | Order, offer: 
     others = (exposure.buy_qty if order.side == Side.BUY else exposure.sell_qty) - offer.former_qty
     loss = abs(offer.price - quoted_mark(listing)) * (offer.qty + others) * listing.scale
     currency, limits = listing.instrument.currency, state.risk.account_limits[order.account_id]
-    spare = collateral(state, order.account_id, currency).spare(limits)
-    return in_root(state, loss, currency) <= spare
+    worth = collateral(state, order.account_id, currency)
+    closes = offer.qty + others <= closable(state, order.account_id, listing, order.side)
+    return in_root(state, loss, currency) <= (worth.equity if closes else worth.spare(limits))
 
 
 def _refusal(state: State, listing: Listing, reason: R, problem: str) -> int:

@@ -67,9 +67,13 @@ def carries(state: State, listing: Listing, worth: PoolWorth) -> bool:
 
 
 def end_waits(state: State) -> None:
-    """A round is over. Where it left no deficit, the next one gets the whole time again."""
-    for backstop in state.perpetuals.backstops.values():
-        if backstop.until_ns and not backstop.carried:
+    """A round is over. If it left no deficit, the next one gets the whole time again.
+
+    The markets end together, because a wallet's largest loss can move from one to another.
+    """
+    backstops = state.perpetuals.backstops.values()
+    for backstop in () if any(x.carried for x in backstops) else backstops:
+        if backstop.until_ns:
             _wait_until(state, backstop, 0)
 
 

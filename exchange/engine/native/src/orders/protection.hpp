@@ -36,7 +36,9 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   const Line* line = a.find(l.id());
   i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
   Int256 loss = Int256(others + o.qty) * std::abs(o.price - l.quoted_mark()) * l.scale;
-  return in_root(s, loss, l.currency_id) <= collateral(s, o.account_id, l.currency_id).spare(a.limits);
+  Collateral worth = collateral(s, o.account_id, l.currency_id);
+  bool closes = others + o.qty <= closable(s, o.account_id, l, o.side);
+  return in_root(s, loss, l.currency_id) <= (closes ? worth.equity : worth.spare(a.limits));
 }
 
 [[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem, int side = 0) {
