@@ -10,6 +10,7 @@ import click
 
 from cli.commands.accounts.margin_risk import risk
 from cli.commands.accounts.margin_terms import load, set_terms, show_terms
+from cli.framework.output import CSV, JSON, TABLE
 from cli.framework.params import Whole
 from cli.framework.settings import require_rules_10
 from cli.framework.times import LENGTH
@@ -58,19 +59,24 @@ def show(app: App, member: str, account: str, calls: bool) -> None:
         return found
 
     rows = app.run(read)
-    if app.output.is_table:
-        headings = ["account", "currency", "equity", "initial", "maintenance", "excess", "call"]
+    headings = ["account", "currency", "equity", "initial", "maintenance", "excess", "call"]
+    if app.output.form == TABLE:
         app.output.table([*headings, "pool"], [[*_cells(x, row), pool] for x, row, pool in rows])
+        return
+    if app.output.form == CSV:
+        app.output.table(headings, [_cells(x, row) for x, row, pool in rows if pool == "margin"])
         return
     from exchange.client import as_dict
 
-    app.output.items(
-        "margins",
-        [
-            {"member": x.member, "account": x.account, **as_dict(row), "pool": pool}
-            for x, row, pool in rows
-        ],
-    )
+    plain = [
+        ({"member": x.member, "account": x.account, **as_dict(row)}, pool) for x, row, pool in rows
+    ]
+    margins = [row for row, pool in plain if pool == "margin"]
+    pools = [{**row, "pool": pool} for row, pool in plain if pool != "margin"]
+    if pools and app.output.form == JSON:
+        app.output.record({"margins": margins, "pools": pools}, {})
+    else:
+        app.output.items("margins", margins)
 
 
 @margin.command("set", cls=Verb)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from decimal import Decimal
-from statistics import median
+from statistics import median, median_high, median_low
 
 import msgspec
 
@@ -17,6 +17,7 @@ ANCHOR_S = 60.0
 DISPERSION_BP = 1000
 """How far apart sound sources can be in a fast market."""
 USED, OUTLIER, PRE_SPLIT = "used", "outlier", "pre-split"
+_PAIR = 2
 
 
 class Split(msgspec.Struct):
@@ -51,14 +52,20 @@ def _is_majority(some: list[Source], quotes: dict[Source, Decimal]) -> bool:
     return len(some) > max(len(quotes) // 2, 1)
 
 
+def _close_median(prices: list[Decimal]) -> Decimal | None:
+    if prices and is_within(median_low(prices), median_high(prices), DISPERSION_BP):
+        return median(prices)
+    return None
+
+
 class Index:
     """The index of one symbol.
 
     Attributes:
         statuses: says of each venue that it is USED, or why not.
         last: the newest price that it had; after a start, the engine's.
-        median: of the usable midpoints, even if they make no index.
-        has_majority: most usable sources, and at least two, are near the price.
+        median: of the usable midpoints, even if they make no index; None if the middle two are
+            beyond the dispersion limit.
     """
 
     def __init__(self, config: IndexConfig, sources: Sequence[Source]) -> None:
@@ -68,7 +75,7 @@ class Index:
         self.split: Split | None = None
         self.last: Decimal | None = None
         self.median: Decimal | None = None
-        self.has_majority = False
+        self._quotes: dict[Source, Decimal] = {}
         self._anchor_until = 0.0
 
     def supplied(self) -> dict[str, Index]:
@@ -86,21 +93,33 @@ class Index:
             for source in self._sources
             if not self.statuses[source.venue] and (midpoint := source.midpoint) is not None
         }
-        self.median = median(quotes.values()) if quotes else None
+        self._quotes, self.median = quotes, _close_median(list(quotes.values()))
+        may_anchor = True
         trusted = self._trusted(quotes, now)
         if len(trusted) >= self.config.min_sources:
             self.price = weighted_median((quotes[x], x.config.weight) for x in trusted)
         else:
-            self.price = self._middle(sorted(quotes.values()), now)
+            self.price = self._middle(quotes, now)
             trusted = _near(quotes, self.price, DISPERSION_BP)
-        self.has_majority = _is_majority(_near(quotes, self.price, DISPERSION_BP), quotes)
+            may_anchor = len(quotes) > _PAIR or now < self._anchor_until
         if self.price is None:
             self.statuses |= {source.venue: "unconfirmed" for source in quotes}
             return
         self.statuses |= {x.venue: USED if x in trusted else OUTLIER for x in quotes}
         self.last = self.price
-        if _near(quotes, self.price, self.config.max_deviation_bp):
+        if may_anchor and _near(quotes, self.price, self.config.max_deviation_bp):
             self._anchor_until = now + ANCHOR_S
+
+    def most_jumped_from(self, mark: Decimal) -> bool:
+        """Whether most usable sources, and at least two, are near the price and jumped its way."""
+        quotes, is_up = self._quotes, self.price is not None and self.price > mark
+        jumped = [
+            x
+            for x in _near(quotes, self.price, DISPERSION_BP)
+            if (quotes[x] > mark) == is_up
+            and not is_within(quotes[x], mark, self.config.max_jump_bp)
+        ]
+        return _is_majority(jumped, quotes)
 
     def distrusts(self, source: Source) -> bool:
         """Whether its prices were wrong at the last update."""
@@ -109,7 +128,7 @@ class Index:
     def _trusted(self, quotes: dict[Source, Decimal], now: float) -> list[Source]:
         """Each venue has one vote here, so that no weight makes a wrong price right."""
         bp = self.config.max_deviation_bp
-        agreeing = _near(quotes, self.median, bp)
+        agreeing = _near(quotes, median(quotes.values()) if quotes else None, bp)
         if _is_majority(agreeing, quotes) or len(self._sources) == 1:
             return agreeing
         if now >= self._anchor_until:
@@ -117,15 +136,14 @@ class Index:
         stayed = _near(quotes, self.last, bp)
         return stayed if 2 * len(stayed) >= len(quotes) else []
 
-    def _middle(self, prices: list[Decimal], now: float) -> Decimal | None:
+    def _middle(self, quotes: dict[Source, Decimal], now: float) -> Decimal | None:
         """The median of sources that disagree. With only two, the last index is the third vote."""
-        if len(prices) < max(self.config.min_sources, 2):
+        close = _near(quotes, self.median, DISPERSION_BP)
+        if len(close) < self.config.min_sources or not _is_majority(close, quotes):
             return None
-        low, high = prices[(len(prices) - 1) // 2], prices[len(prices) // 2]
-        if not is_within(low, high, DISPERSION_BP):
-            return None
-        if prices != [low, high]:
+        if len(quotes) > _PAIR:
             return self.median
+        low, high = sorted(quotes.values())
         if self.last is None or (low < self.last < high and now >= self._anchor_until):
             return None
         return median((low, high, self.last))

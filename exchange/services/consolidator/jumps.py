@@ -26,7 +26,8 @@ class JumpGuard:
             return ""
         far = f"the index {text(price)} is more than {config.max_jump_bp} bp from the mark {mark}"
         low, high = sorted((price, mark))
-        if not (config.jump_hold_s and self._index.has_majority) or 0 < low <= high / UNIT_FACTOR:
+        has_majority = self._index.most_jumped_from(mark)
+        if not (config.jump_hold_s and has_majority) or 0 < low <= high / UNIT_FACTOR:
             return (
                 f"{far} and is not supplied; check the sources, and if they are right, "
                 f"run `exctl marks set {self._symbol} --from-sources`"

@@ -7,9 +7,11 @@ import asyncio
 import pytest
 
 from exchange.client.messages import AccountLimits, Mark
-from exchange.gateway.services.money import risk_report
+from exchange.errors import ClientFault
+from exchange.gateway.services.money import margin_servicer, risk_report
 from exchange.model.units import DAY_NS
 from tests.cli.conftest import Exctl
+from tests.cli.conftest import run as run_exctl
 from tests.exchange.gateway.test_perpetual_servicer import failure, market
 from tests.perpetual_rig import PERP, list_perpetual, set_index, trade
 from tests.service_rig import refusal, venue
@@ -101,6 +103,13 @@ async def test_exctl_asks_before_a_far_price(tmp_path):
             return " ".join(done.output.split())
 
         assert "alice/alice USD 995 500 20 975 none cross" in await run("margin show")
+        shown = await asyncio.to_thread(Exctl(v.endpoint).json, "margin", "show", "alice")
+        assert (shown["margins"], [x["pool"] for x in shown["pools"]]) == ([], ["cross"])
+        assert (
+            await run("-o csv margin show")
+            == "account,currency,equity,initial,maintenance,excess,call"
+        )
+        assert not await run("-o jsonl margin show")
         for supposed in ("--move -30%", f"{PERP} --price 70"):
             assert "USD 1 3500 400 400 105 0 0" in await run(f"margin risk {supposed}")
         assert "-100 to 1000" in await run("margin risk --move 1e9", 2)
@@ -114,6 +123,27 @@ async def test_exctl_asks_before_a_far_price(tmp_path):
         assert "loses 400 of its 400 USD and other traders 3105 USD" in asked
         await run(f"marks set {PERP} --index 90 --yes")
         assert (await v.admin.marks([PERP]))[0].current_mark == "90"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("hangs", [False, True])
+async def test_a_broken_preview_stops_only_a_price_to_confirm(tmp_path, monkeypatch, hangs):
+    async def broken(*_):
+        if hangs:
+            await asyncio.Future()
+        raise ClientFault("UNKNOWN_SYMBOL", "no preview")
+
+    monkeypatch.setattr(margin_servicer, "refuse_far_prices", broken)
+    async with venue(tmp_path) as v:
+        line = "--endpoints", v.endpoint, "marks", "set", "ABC", "--mark"
+        for edition, price, *flags in (("0.3", "80"), ("0.4", "60", "--yes")):
+            await v.admin.set_edition(edition)
+            done = await asyncio.to_thread(run_exctl, *line, price, *flags)
+            assert "without a preview" in done.stderr
+            assert (done.exit_code, (await v.admin.marks(["ABC"]))[0].mark_price) == (0, price)
+        if not hangs:
+            assert (await asyncio.to_thread(run_exctl, *line, "40")).exit_code
+            assert (await v.admin.marks(["ABC"]))[0].mark_price == "60"
 
 
 @pytest.mark.slow

@@ -179,6 +179,10 @@ async def test_a_crash_during_a_restart_is_followed_and_a_lone_source_needs_an_o
             await asyncio.to_thread(*accept, PERP)
             assert await index() == "50"
 
+            await quote(b.client("mm1"), "29.9", "30.1")
+            await reaches(median, "")
+            assert "10 % apart" in (await asyncio.to_thread(*accept, PERP, code=1)).stderr
+
 
 async def test_a_handler_that_fails_while_closing_does_not_lose_the_cancellation():
     started = asyncio.Event()

@@ -135,7 +135,7 @@ def test_an_index_that_neither_source_quotes_ends():
         ((1400, 1400, 0), 5, True),
         ((700, 700, 700), 0, False),
         ((100, 100, 100), 5, False),
-        ((90, 700, 1000), 5, False),
+        ((90, 840, 900), 5, False),
     ],
 )
 def test_a_jump_is_followed_once_a_majority_has_held_it(midpoints, hold_s, is_followed):
@@ -153,6 +153,49 @@ def test_an_interrupted_jump_waits_anew(between):
         requote(market, *books(price, price, price))
         objection = guard.objection(Decimal(1000), now)
         assert objection or price == between
+
+
+def test_a_source_that_came_back_does_not_hold_a_jump():
+    market = market_of(*books(840, 840, 0))
+    guard = JumpGuard("ABC", market.index)
+    assert guard.objection(Decimal(1000), 0)
+    requote(market, *books(920, 840, 0))
+
+    assert guard.objection(Decimal(1000), 5)
+
+
+@pytest.mark.parametrize("first", [985, 800])
+def test_a_crash_with_sources_a_step_apart_is_followed(first):
+    market, mark = market_of(*books(1000, 1000, 1000)), Decimal(1000)
+    guard = JumpGuard("ABC", market.index)
+    for now in range(30):
+        price = round(first * 0.985**now)
+        requote(market, *books(price * 0.985, price, price * 1.015))
+        if not guard.objection(mark, now):
+            mark = market.index.price
+        assert mark == price or (first == 800 and now < 5)
+
+
+def test_one_of_two_sources_cannot_walk_the_index_after_a_restart():
+    market = market_of("", "", "")
+    market.index.last = Decimal(1200)
+    for wild in (1090, 1099):
+        requote(market, *books(1000, wild, 0))
+
+    assert market.index.price is None
+
+
+@pytest.mark.parametrize(
+    ("midpoints", "min_sources"),
+    [((90, 700, 1000), 1), ((1000, 870, 90), 1), ((1000, 870, 50000), 1), ((100, 100, 5000), 3)],
+)
+def test_scattered_sources_give_no_index(midpoints, min_sources):
+    assert market_of(*books(*midpoints), min_sources=min_sources).index.price is None
+
+
+@pytest.mark.parametrize(("other", "offered"), [(100, ""), (9500, "9750"), (0, "10000")])
+def test_no_median_is_offered_between_far_sources(other, offered):
+    assert market_of(*books(10000, other, 0)).describe(1).median_price == offered
 
 
 def test_too_few_sources_give_no_index():
