@@ -43,7 +43,7 @@ from exchange.api.v1.market_data_service_pb2 import (
     TradingNotice,
     TradingStatus,
 )
-from exchange.api.v1.matching_service_pb2 import InstrumentMatching, MatchingRules
+from exchange.api.v1.matching_service_pb2 import InstrumentMatching, MatchingRules, Valuation
 from exchange.api.v1.order_service_pb2 import (
     CancelOrder,
     CommandFault,
@@ -147,6 +147,7 @@ __all__ = [
     "TradingRules",
     "TradingStatus",
     "TransferLeg",
+    "Valuation",
     "as_dict",
 ]
 

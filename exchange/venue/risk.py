@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from exchange.api.v1.matching_service_pb2 import Valuation
 from exchange.client import messages as pb
 from exchange.model.enums import Allocation, AssetClass
 from exchange.model.money.valuation import PROTECTION_MAX_BP
@@ -62,7 +61,7 @@ def plan_matching(changes: Changes, entry: Values) -> None:
 def _plan_protection(changes: Changes, symbol: str, given: object) -> None:
     key = "protection_bp"
     changes.needs_rules(RULES_11, key)
-    width = merged(Valuation(), {key: given}).protection_bp
+    width = merged(pb.Valuation(), {key: given}).protection_bp
     if width > PROTECTION_MAX_BP:
         raise FieldError({key: f"{width} must be 0 to {PROTECTION_MAX_BP}"})
     if symbol in changes.state.perpetuals:

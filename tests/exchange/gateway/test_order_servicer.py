@@ -202,7 +202,7 @@ async def test_positions_of_both_sides_sum_to_zero(venue: Venue) -> None:
         ("ord_type", {"ord_type": 0}),
         ("time_in_force", {"time_in_force": -1}),
         ("stp_mode", {"stp_mode": 77}),
-        ("flags", {"flags": 1 << 16}),
+        ("flags", {"flags": 1 << 31}),
         ("order_qty", {"order_qty": -1}),
         ("price", {"price": -(1 << 63)}),
         ("cl_ord_id", {"cl_ord_id": "x" * 37}),

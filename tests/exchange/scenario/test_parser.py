@@ -68,7 +68,7 @@ def test_a_hash_inside_a_word_is_no_comment() -> None:
         ("> new m1 A1 ABC buy 1 @ 1 @ 2", "'@' is given twice"),
         ("> new m1 A1 ABC buy 1 market @ 2", "either '@ PRICE' or 'market'"),
         ("> new m1 A1 ABC buy 1 market market", "'market' is given twice"),
-        ("> new m1 A1 ABC buy 1 colour=red", "unknown key 'colour'; allowed here: account, cap"),
+        ("> new m1 A1 ABC buy 1 colour=red", "unknown key 'colour'; allowed here: account, act"),
         ("> new m1 A1 ABC buy 1 tif=DAY tif=GTC", "'tif' is given twice"),
         ("> cancel m1 A1 @ 10", "unexpected word '@'"),
         ("< accepted A1", "an expectation must follow its command"),

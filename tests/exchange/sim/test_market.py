@@ -50,7 +50,7 @@ def test_numbers_and_words_in_any_usual_form(market):
         ("qty", [0, -1, 1.5, "ten", 2**63, True, None, {}]),
         ("price", [0, "1,5", "1e999999999", float("nan"), "0.0000000001", 10**11]),
         ("tif", ["never"]),
-        ("flags", ["post_onyl", -1, 1 << 16]),
+        ("flags", ["post_onyl", -1, 1 << 31]),
         ("cl_ord_id", ["x" * 37, "é", "\ud800"]),
         ("stop_price", ["x"]),
         ("stop_prize", [1]),

@@ -98,7 +98,7 @@ async def test_a_renamed_symbol_is_not_listed_again(v):
 async def test_an_edition_is_shown_confirmed_and_exported_with_its_overrides(v):
     (file := v.path / "venue.toml").write_text("edition = 0.4\ncash_accounts = false")
     shown = await exctl(v, "apply", "-f", file, "--dry-run")
-    assert "~ edition none -> 0.4\n    binance_strict false -> true" in shown
+    assert "~ edition none -> 0.4\n    price_protection false -> true" in shown
     assert not (await v.admin.get_edition()).is_named
     assert await exctl(v, "apply", "-f", file) == shown
     assert not await v.admin.requires_cash_accounts()

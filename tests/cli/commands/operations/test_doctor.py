@@ -53,7 +53,6 @@ async def test_safeguards_that_are_turned_off_are_found_in_every_file(tmp_path):
             "safeguard",
             "sandbox",
             "tls",
-            "price-protection",
             "second-approver",
         }
         for key in ("cash_accounts", "ouch.strict", "identity.hold_on_hit"):
@@ -66,6 +65,7 @@ async def test_safeguards_that_are_turned_off_are_found_in_every_file(tmp_path):
 
 async def test_a_shard_that_is_down_is_not_taken_for_sound(tmp_path):
     async with sharded(tmp_path) as v:
+        await v.admin.set_price_protection("XYZ", 0)
         assert "XYZ" in (await serious(v))["price-protection"]
         await v.stop_shard("s2")
         assert {"health", "unchecked", "tls"} <= (await serious(v, "--timeout", 1)).keys()

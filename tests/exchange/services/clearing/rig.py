@@ -106,8 +106,10 @@ class Desk(Clearing):
         )
 
     async def trade(self, text, account=""):
-        """BUYER SELLER QTY SYMBOL PRICE."""
+        """BUYER SELLER QTY SYMBOL PRICE, at any price: it turns price protection off."""
         buyer, seller, qty, symbol, price = text.split()
+        if (await self.admin.valuations([symbol]))[0].protection_bp:
+            await self.admin.set_price_protection(symbol, 0)
         await self.client(seller).submit_order(symbol, "sell", qty, price)
         await self.client(buyer).submit_order(symbol, "buy", qty, price, account=account)
 

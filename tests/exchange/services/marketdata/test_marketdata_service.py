@@ -108,6 +108,7 @@ async def test_indices_stay_continuous_over_corporate_actions(v):
         await v.caught_up()
         return [one.value for one in await v.alice.indices()]
 
+    await v.admin.set_price_protection("ABC", 0)
     assert (await v.admin.define_index("PRICE", ["ABC", "XYZ"])).divisor == "0.125"
     await v.admin.define_index("CAP", {"ABC": 100, "XYZ": 400}, base_value="100")
     await trade(v, 10, "110")

@@ -35,7 +35,16 @@ def market():
     market.add_instrument(PERP, tick="0.01", asset_class="future")
     market.deposit("fund", 10_000)
     tiers = (MarginTier(10**6 * CASH_SCALE, 10, 5_000_000),)
-    terms = PerpetualTerms(1, market.account_id("fund"), tiers, 10, 60 * NS_PER_S, basis_cap=0)
+    terms = PerpetualTerms(
+        1,
+        market.account_id("fund"),
+        tiers,
+        10,
+        60 * NS_PER_S,
+        basis_cap=0,
+        premium_period_ns=60 * NS_PER_S,
+        backstop_ns=0,
+    )
     market.apply(SetPerpetual(terms, "terms", "root"))
     index(market, "100")
     for owner in ("ann", "ann/second", "bob", "cy"):

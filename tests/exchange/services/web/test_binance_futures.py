@@ -14,7 +14,7 @@ import pytest
 from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_MARK
 from exchange.services.web.binance.endpoints import ENDPOINTS
 from tests.binance_rig import ETH, ETH_PERP, Key, futures_venue
-from tests.perpetual_rig import list_perpetual, set_index, trade
+from tests.perpetual_rig import list_perpetual, set_index, set_terms, trade
 from tests.shard_rig import sharded
 from tests.waiting import TIMEOUT_S
 from tests.web_rig import pick
@@ -158,6 +158,7 @@ async def test_market_streams_and_deleveraging(rig):
     (tiers,) = await dealer.get("leverageBracket", symbol=ETH)
     assert [row["cum"] for row in tiers["brackets"]] == [0, 50, 1300]
 
+    await set_terms(rig.admin, ETH_PERP, backstop_ns=10**9)
     await set_index(rig.admin, "1990", ETH_PERP)
     fill = await event(own, "ORDER_TRADE_UPDATE", c="adl_autoclose", x="TRADE")
     assert [x["orderId"] for x in await dealer.get("forceOrders", autoCloseType="ADL")] == [
