@@ -17,6 +17,7 @@ from exchange.model.money import perpetual as p
 from exchange.model.money import risk_command as rc
 from exchange.model.money.margin import SetMarks, SuppliedMark
 from exchange.model.orders.terms import OrderTerms
+from exchange.model.versions.rules_version import RULES_11
 from tests.properties import adversary
 from tests.properties.adversary import BIDDER, CASH, CENT, HOUR, MARGIN, ONE, SECOND, SELLER
 from tests.properties.perpetual_oracle import BRACKETS, FUND, PERPETUALS, PerpetualOracle
@@ -51,6 +52,8 @@ class PerpetualAdversary(adversary.Adversary):
         for key in PERPETUALS:
             self.prices[key] = 10_000
             terms = p.PerpetualTerms(key, FUND, tiers, self.pick(10, 50), HOUR)
+            if self.venue.engine.rules_version >= RULES_11:  # each step judges where deficits end
+                terms = replace(terms, backstop_ns=0)
             self.venue.must(
                 cmd.CreateInstrument(replace(future, symbol=f"PERP{key}"), *by()),
                 p.SetPerpetual(replace(terms, basis_window_ns=SECOND), *by()),
