@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import time
 from functools import partial
 
 import pytest
@@ -33,9 +34,16 @@ async def restart(cluster, name, serve):
 
 
 async def lead_from(cluster, name):
+    """A node that has just started can be in sync before it has checked its clock."""
+    deadline = time.monotonic() + WAIT_S
     while (view := await cluster.wait_whole()).primary != name:
-        async with cluster.operator(WAIT_S) as operator:
-            await operator.transfer_primary(name, reason="upgrade")
+        try:
+            async with cluster.operator(WAIT_S) as operator:
+                await operator.transfer_primary(name, reason="upgrade")
+        except ClientError as error:
+            if "has not been compared" not in str(error) or time.monotonic() > deadline:
+                raise
+            continue
         await cluster.wait_primary(above=view.epoch)
 
 
