@@ -84,7 +84,8 @@ class IndexConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         supply: what the engine gets: nothing, the index price, or that and the mark.
         max_jump_bp: an index this far from the engine's mark is a jump.
         jump_hold_s: a jump is supplied once a majority of the sources, and at least two, have
-            held it for this long; 0 leaves every jump to an operator.
+            held it for this long; 0 leaves every jump to an operator. The default is 5, but 0 for
+            a share, whose split at the sources looks like a crash.
         band_step_bp: the reference price, and so the static band, follows the index in steps of
             this size; 0 leaves it alone.
         perpetuals: other symbols that get it as their index price, whatever `supply` says.
@@ -100,7 +101,7 @@ class IndexConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     max_jump_bp: _BasisPoints = 1500
     band_step_bp: Annotated[int, Meta(ge=0, le=10_000)] = 0
     perpetuals: Annotated[tuple[_Symbol, ...], Meta(max_length=10)] = ()
-    jump_hold_s: Annotated[float, Meta(ge=0, le=3600)] = 5.0
+    jump_hold_s: Annotated[float, Meta(ge=0, le=3600)] | None = None
 
     def __post_init__(self) -> None:
         if self.band_step_bp and self.supply == "none":

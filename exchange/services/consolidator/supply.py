@@ -13,7 +13,7 @@ import msgspec
 from exchange.api.v1.margin_service_pb2 import Mark, SetMarksRequest
 from exchange.client import ClientError, SeqNotAvailableError
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import InstrumentStatus, Phase
+from exchange.model.enums import AssetClass, InstrumentStatus, Phase
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
@@ -165,7 +165,9 @@ class Supplier:
             index.last = mark
         index.update(now)
         is_closed = self._shard.directory.phase(instrument.instrument_id) == Phase.CLOSED
-        problem = self._jumps[instrument.symbol].objection(None if is_closed else mark, now)
+        problem = self._jumps[instrument.symbol].objection(
+            None if is_closed else mark, now, can_split=instrument.asset_class == AssetClass.EQUITY
+        )
         if index.price is not None and not is_closed:
             units = round(index.price.scaleb(instrument.price_decimals)) + instrument.price_offset
             if not 0 < units <= PRICE_MAX:

@@ -258,3 +258,9 @@ async def test_bad_settings_are_named(tmp_path, feed, index, error):
 def test_it_runs_only_where_it_is_configured():
     assert "consolidator" not in choose_services([])[0]
     assert "consolidator" in choose_services([], tables=["consolidator"])[0]
+
+
+def test_a_share_that_halves_at_its_sources_waits_for_an_operator():
+    guard = JumpGuard("ABC", market_of(*books(500, 500, 500)).index)
+    for now in (0, 60):
+        assert "for a split" in guard.objection(Decimal(1000), now, can_split=True)
