@@ -95,9 +95,7 @@ GROUPED = {
     ),
     "exchange.gateway.services.orders": "order_queries order_scan order_servicer position_scan",
     "exchange.gateway.services.runtime": "event_servicer record_servicer runtime_servicer",
-    "exchange.gateway.services.shards": (
-        "missed_halts shard_servicer shard_transfer_servicer transfer_totals"
-    ),
+    "exchange.gateway.services.shards": ("shard_servicer shard_transfer_servicer transfer_totals"),
     "exchange.model.batches": (
         "batch event_columns event_scan excerpt level_notes order_marks packed_batch"
     ),
@@ -137,6 +135,7 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "exchange.gateway.services.missed_halts": "exchange.older_rules.parcel_halts",
     "chaos.day.run:Obstacles": "chaos.day.waiting",
     "chaos.faults:BAD_CLOCKS BAD_DISKS CLOCK_S DOUBLES FAULTS KILLS": ".faults.catalog",
     "chaos.faults:LEASE_OVER_S LOST_COPIES NAMESPACED PARTITIONS PAUSE_S_MAX": ".faults.catalog",

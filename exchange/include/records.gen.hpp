@@ -60,6 +60,7 @@ inline constexpr uint64_t kLateRequestsNs = 86400000000000ull;
 inline constexpr uint64_t kMarkValidMaxNs = 604800000000000ull;
 inline constexpr uint64_t kSliceGapNs = 4000000ull;
 inline constexpr uint64_t kWarningRepeatNs = 3600000000000ull;
+inline constexpr uint64_t kCancelSkewNs = 5000000000ull;
 inline constexpr uint64_t kGuardReviewNs = 1000000000ull;
 inline constexpr uint64_t kLimitWindowNs = 300000000000ull;
 inline constexpr uint64_t kLimitStateNs = 15000000000ull;
@@ -2676,8 +2677,26 @@ struct ImportSymbol {
   std::string_view request_id{};
   std::string_view operator_{};
   std::string_view reason{};
+  uint8_t halts{};
+  uint8_t resumes{};
+  uint8_t cancels{};
+  [[gnu::always_inline]] bool is_extended() const { return halts != uint8_t{} || resumes != uint8_t{} || cancels != uint8_t{}; }
   bool operator==(const ImportSymbol&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const ImportSymbol& r) {
+  out.u8(r.halts);
+  out.u8(r.resumes);
+  out.u8(r.cancels);
+}
+inline bool get_extension1(In& in, ImportSymbol& r) {
+  if (!in.need(3, "ImportSymbol")) return false;
+  r.halts = load<uint8_t>(in.at());
+  r.resumes = load<uint8_t>(in.at() + 1);
+  r.cancels = load<uint8_t>(in.at() + 2);
+  in.skip(3);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const ImportSymbol& r) {
   put(out, r.write);
@@ -2685,6 +2704,9 @@ struct ImportSymbol {
   out.str(r.request_id);
   out.str(r.operator_);
   out.str(r.reason);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, ImportSymbol& r) {
   if (!in.need(0, "ImportSymbol")) return false;
@@ -2693,6 +2715,8 @@ inline bool get(In& in, ImportSymbol& r) {
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   if (!in.str_apart(r.reason, 200, false, "reason")) return false;
+  if (in.extension(kRules11)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("ImportSymbol"));
   return true;
 }
 
@@ -6824,6 +6848,36 @@ inline bool get(In& in, LiquidationRound& r) {
   r.wallet_id = load<uint32_t>(in.at() + 20);
   r.instrument_id = load<uint32_t>(in.at() + 24);
   in.skip(28);
+  return true;
+}
+
+struct MassCancelRow {
+  uint32_t member_id{};
+  uint32_t account_id{};
+  uint8_t side{};
+  uint8_t quotes_only{};
+  uint8_t reason{};
+  uint64_t ts_ns{};
+  bool operator==(const MassCancelRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const MassCancelRow& r) {
+  out.u32(r.member_id);
+  out.u32(r.account_id);
+  out.u8(r.side);
+  out.u8(r.quotes_only);
+  out.u8(r.reason);
+  out.u64(r.ts_ns);
+}
+inline bool get(In& in, MassCancelRow& r) {
+  if (!in.need(19, "MassCancelRow")) return false;
+  r.member_id = load<uint32_t>(in.at());
+  r.account_id = load<uint32_t>(in.at() + 4);
+  r.side = load<uint8_t>(in.at() + 8);
+  r.quotes_only = load<uint8_t>(in.at() + 9);
+  r.reason = load<uint8_t>(in.at() + 10);
+  r.ts_ns = load<uint64_t>(in.at() + 11);
+  in.skip(19);
   return true;
 }
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from exchange.client import RefusedError, new_order
@@ -102,3 +104,22 @@ async def test_a_halted_start_reaches_a_symbol_in_transit(tmp_path, in_transit):
         in_transit.append(lambda: rig.admin.resume("checked", symbol="XYZ", direct=True))
         await rig.admin.move_symbol("ABC", "s2")
         await assert_halted_until_resume(rig)
+
+
+@pytest.mark.parametrize("by", ["member", "halt"])
+async def test_cancels_reach_the_orders_in_transit(tmp_path, in_transit, by):
+    async with sharded(tmp_path) as rig:
+        alice = rig.client("alice")
+        await alice.submit_order("ABC", "buy", 1, "99")
+        halt = partial(rig.admin.halt, "news", cancel_orders=True)
+        in_transit.append(alice.mass_cancel if by == "member" else halt)
+        await rig.admin.move_symbol("ABC", "s2")
+        assert await rig.admin.list_orders(symbol="ABC", live_only=True) == []
+
+
+async def test_a_symbol_that_missed_the_resume_reopens_by_auction(tmp_path, in_transit):
+    async with sharded(tmp_path) as rig:
+        await rig.admin.halt("news")
+        in_transit.append(lambda: rig.admin.resume("clear", direct=True))
+        await rig.admin.move_symbol("ABC", "s2")
+        assert phase(rig, "s2", "ABC") == Phase.VOLATILITY_AUCTION

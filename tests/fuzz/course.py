@@ -15,6 +15,7 @@ from exchange.engine.build import build_engine
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import EpochStarted
+from exchange.model.enums import HaltScope
 from exchange.model.event import SessionChanged, Trade
 from exchange.model.money.risk_command import BustTrade
 from exchange.model.orders.retirement import (
@@ -28,7 +29,13 @@ from exchange.model.orders.terms import NO_TERMS
 from exchange.model.store.histories import StartHistory
 from exchange.model.store.record_store import PutRecord
 from exchange.model.store.shard_transfer import ExportSymbol, ImportSymbol, SetShardNumber
-from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9, RULES_10, ActivateRules
+from exchange.model.versions.rules_version import (
+    NEWEST_RULES,
+    RULES_9,
+    RULES_10,
+    RULES_11,
+    ActivateRules,
+)
 from exchange.model.wire.codec import encode_command
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
@@ -96,7 +103,13 @@ class Course:
             number = chance.randint(1, len(self._twins.native.instruments()) + 1)
             found.append(ExportSymbol(number, chance.randint(0, 1), write, self._parcel, *by))
         if self._parcel and chance.random() < 0.4:
-            found.append(ImportSymbol(write, self._parcel, "back-" + by[0], *by[1:]))
+            has_halts = self._twins.native.rules_version >= RULES_11 and self._entries % 3 == 0
+            missed = [
+                chance.choice(x)
+                for x in ((0, 0, HaltScope.MARKET), (0, HaltScope.MARKET), (0, 1))
+                if has_halts
+            ]
+            found.append(ImportSymbol(write, self._parcel, "back-" + by[0], *by[1:], *missed))
             self._parcel = ""
         return [encode_command(command) for command in found]
 

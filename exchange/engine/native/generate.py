@@ -137,6 +137,7 @@ _DURATIONS = {
     "kMarkValidMaxNs": margin.MARK_VALID_MAX_NS,
     "kSliceGapNs": perpetual.SLICE_GAP_NS,
     "kWarningRepeatNs": perpetual.WARNING_REPEAT_NS,
+    "kCancelSkewNs": shard_transfer.CANCEL_SKEW_NS,
     "kGuardReviewNs": valuation.GUARD_REVIEW_NS,
     "kLimitWindowNs": matching_rules.LIMIT_WINDOW_NS,
     "kLimitStateNs": matching_rules.LIMIT_STATE_NS,

@@ -23,6 +23,9 @@ MOVED_ORDERS_MAX: Final = 500_000
 MOVED_IDS_MAX: Final = 500_000
 """Retired client order ids that move with a symbol; beyond it the older ones stay behind."""
 
+CANCEL_SKEW_NS: Final = 5_000_000_000
+"""A mass cancel reaches the shards, by their clocks, at most this far apart."""
+
 SHARD_OPERATOR: Final = "shard transfer"
 """The operator of the cash and position events of a transfer or move. No user has this name."""
 
@@ -63,13 +66,22 @@ class ExportSymbol(msgspec.Struct, frozen=True, gc=False):
 
 
 class ImportSymbol(msgspec.Struct, frozen=True, gc=False):
-    """Take in what `ExportSymbol` gave, from a copy of its records, and delete those."""
+    """Take in what `ExportSymbol` gave, from a copy of its records, and delete those.
+
+    Attributes:
+        halts, resumes: the `HaltScope` bits of the market and asset class halts that began, and
+            that ended, while the symbol was in transit. From rules version 11, as is the next.
+        cancels: 1 = one of those halts canceled open orders.
+    """
 
     write: PutRecord
     parcel: str
     request_id: str
     operator: str
     reason: str
+    halts: int = 0
+    resumes: int = 0
+    cancels: int = 0
 
 
 ShardCommand = SetShardNumber | MoveFunds | ExportSymbol | ImportSymbol

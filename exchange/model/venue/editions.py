@@ -37,7 +37,7 @@ DEFAULTS: Final = {
         _FROM_04, "a new account spends only what it holds", is_safeguard=True
     ),
     "price_protection": Default(
-        _FROM_04, "no order trades more than 10 % from the valuation price"
+        _FROM_04, "an incoming order trades within 10 % of the valuation price"
     ),
     "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
     "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),

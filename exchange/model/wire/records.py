@@ -49,6 +49,7 @@ from exchange.model.store.record_store import DeleteRecord, PutRecord, RecordCha
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_10,
+    RULES_11,
     ActivateRules,
     RulesActivated,
 )
@@ -247,7 +248,10 @@ COMMANDS[C.EXPORT_SYMBOL] = Layout(
     COMMANDS[C.PUT_RECORD],
 )
 COMMANDS[C.IMPORT_SYMBOL] = Layout(
-    st.ImportSymbol, f"write record, parcel id, {_PER_CLASS}", COMMANDS[C.PUT_RECORD]
+    st.ImportSymbol,
+    f"write record, parcel id, {_PER_CLASS} | halts u8, resumes u8, cancels u8",
+    COMMANDS[C.PUT_RECORD],
+    since=RULES_11,
 )
 
 _CLOSING_QTY_BYTES = 8

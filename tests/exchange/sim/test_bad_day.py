@@ -138,12 +138,81 @@ def test_a_wait_ends_although_the_largest_loss_changes_its_market(perps):
     assert perps.position("long", "P") == perps.position("long", "Q") == 0
 
 
-def test_the_loss_of_a_far_order_cannot_be_withdrawn(coin):
+@pytest.mark.parametrize("flags", ["", "all_or_none"])
+@pytest.mark.parametrize(("withdrawn", "sold"), [(500, 1), (700, 0)])
+def test_a_far_order_trades_only_while_its_loss_is_covered(coin, flags, withdrawn, sold):
     coin.set_limits("m", account_type="margin")
-    coin.deposit("m", 90_000)
-    assert not coin.submit("m", "C", "sell", 1, 600).reason
-    with pytest.raises(ValueError, match="insufficient"):
-        coin.deposit("m", -50_000)
+    coin.deposit("m", 90_000)  # 30,000 of margin and a loss of 59,400
+    assert not coin.submit("m", "C", "sell", 1, 600, flags=flags or 0).reason
+    coin.deposit("m", -withdrawn)
+    coin.submit("friend", "C", "buy", 1, 600)
+    assert (coin.position("friend", "C"), coin.open_orders("m")) == (sold, [])
+
+
+def test_far_orders_in_two_instruments_cannot_spend_the_same_margin(market):
+    market.set_limits("m", account_type="margin")
+    market.deposit("m", 2_000)
+    for symbol in "AB":
+        market.add_instrument(symbol, reference_price=100)
+        market.set_price_protection(symbol)
+        assert not market.submit("m", symbol, "sell", 10, 1).reason
+    assert [len(market.submit("friend", x, "buy", 10, 1).trades) for x in "AB"] == [1, 0]
+
+
+def test_a_holding_at_a_stale_price_secures_no_other_order(coin):
+    coin.add_instrument("D", reference_price=100)
+    coin.set_limits("m", account_type="margin")
+    coin.deposit("m", 61_000)
+    trade(coin, "m", "b", "C 1 60000")
+    coin.set_mark("C", 60_000, valid="1s")
+    coin.advance("2s")
+    refused = coin.submit("m", "D", "buy", 21, 100)
+    assert refused.reason == "STALE_PRICE"
+    assert "holdings at stale prices needs 61050.00 USD" in refused.detail
+    assert not coin.submit("m", "D", "buy", 20, 100).reason
+
+
+def test_a_peg_follows_a_real_move_but_no_stub_quote(coin):
+    coin.submit("maker", "C", "buy", 1, 60_000)
+    coin.submit("alice", "C", "buy", 1, peg="primary")
+    coin.submit("stub", "C", "buy", 1, 79_000)
+    assert coin.open_orders("alice")[0].price == 66_000
+    coin.set_mark("C", 80_000)
+    coin.submit("maker", "C", "buy", 1, 80_000)
+    assert coin.open_orders("alice")[0].price == 80_000
+
+
+def test_a_few_lots_set_no_settlement_on_the_first_day(market):
+    market.add_instrument("F", asset_class="future")
+    trade(market, "a", "b", "F 1000 100")
+    for _ in range(6):
+        market.advance("11m")
+        trade(market, "c", "d", "F 1 300")
+    market.end_day()
+    assert market.cash("a") == 0
+
+
+def test_a_purchase_is_busted_only_after_the_liquidation_that_sold_it(coin):
+    coin.set_limits("m", account_type="margin")
+    coin.deposit("m", 30_000)
+    trade(coin, "m", "b", "C 1 60000")
+    coin.set_mark("C", 35_000, valid="1d")
+    coin.submit("maker", "C", "buy", 1, 35_000)
+    assert coin.advance("2h").trades
+    reasons = [coin.apply(BustTrade(number, "", "op", "error")).reason for number in (1, 2, 1)]
+    assert (reasons, coin.position("m", "C"), coin.cash("m")) == (
+        ["TRADE_FINAL", "", ""],
+        0,
+        30_000,
+    )
+
+
+def test_at_the_open_interest_cap_a_call_takes_closing_orders(perps):
+    perps.submit("maker", "P", "sell", 10, 101)
+    perps.set_perpetual("P", open_interest_cap=1_000)
+    perps.set_phase("P", "volatility_auction")
+    assert not perps.submit("long", "P", "sell", 10, 100).reason
+    assert "capped" in perps.submit("long", "P", "sell", 1, 100).detail
 
 
 def test_a_margin_account_can_offer_its_position_after_a_gap(coin):

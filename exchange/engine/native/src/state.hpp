@@ -126,6 +126,8 @@ struct State {
   // R16, R9.5
   uint64_t obligation_count = 0;
   std::map<std::pair<uint32_t, uint32_t>, uint64_t> exercised;  // by account and option: the last trade before
+  std::map<std::pair<uint32_t, uint32_t>, uint64_t> liquidated;  // by account and instrument: the last trade
+  std::map<std::tuple<uint32_t, uint32_t, uint8_t, uint8_t, uint8_t>, uint64_t> mass_cancels;  // missed_cancels.hpp
   RunawayBook runaway;
   std::optional<std::pair<uint32_t, Change>> refused;  // the account and the change that were last refused
   std::set<uint32_t> halts_touched;

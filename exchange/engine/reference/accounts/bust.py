@@ -25,11 +25,13 @@ from exchange.engine.reference.perpetuals.booking import judge_revision, revisin
 from exchange.engine.reference.risk.day_trades import give_back, take_again, uncount_day_trades
 from exchange.engine.reference.risk.runaway_counters import count_pnl
 from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.valuation import held_qty
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import OrdStatus
 from exchange.model.money.risk_command import BustTrade, CorrectTrade
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.orders.forced import LIQUIDATION
 from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX
@@ -45,7 +47,8 @@ def _judge_bust(state: State, command: BustTrade) -> Verdict:
 
 def _judge_result(state: State, record: TradeRecord, price: int, qty: int) -> Verdict:
     if not state.listings[record.instrument_id].perpetual:
-        return _judge_exercised(state, record, qty)
+        verdict = _judge_exercised(state, record, qty)
+        return verdict if verdict.reason else _judge_liquidated(state, record, qty)
     now = replace(record, price=price, qty=qty, buy_fee=0, sell_fee=0)
     if qty:
         _set_fees(state, now)
@@ -67,6 +70,22 @@ def _judge_exercised(state: State, record: TradeRecord, qty: int) -> Verdict:
     is_exercised = record.trade_id <= state.risk.exercised.get(key, 0)
     if is_exercised and qty < record.qty and state.position(*key) < record.qty - qty:
         return refuse(R.TRADE_FINAL, str(record.trade_id))
+    return Verdict()
+
+
+def _judge_liquidated(state: State, record: TradeRecord, qty: int) -> Verdict:
+    """Taking back what a liquidation has closed since would open the opposite position."""
+    listing = state.listings[record.instrument_id]
+    sides = (
+        ("the buyer", record.buy_account_id, record.buy_order_id, 1),
+        ("the seller", record.sell_account_id, record.sell_order_id, -1),
+    )
+    for who, account_id, order_id, sign in sides:
+        last = state.risk.liquidated.get((account_id, record.instrument_id), 0)
+        is_earlier = record.trade_id < last and state.orders[order_id].source != LIQUIDATION
+        if is_earlier and 0 <= sign * held_qty(state, account_id, listing) < record.qty - qty:
+            problem = f"{who} was liquidated since, up to trade {last}; "
+            return refuse(R.TRADE_FINAL, problem + "bust that first, or correct only the price")
     return Verdict()
 
 

@@ -19,6 +19,7 @@ from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.order_holds import is_frozen
 from exchange.engine.reference.risk.requirements import has_own_margin
+from exchange.engine.reference.risk.stale_positions import free_margin
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import appraise, position_value, supposing, uncovered
 from exchange.engine.reference.state import Listing, State
@@ -87,7 +88,7 @@ def is_secured_without(state: State, account_id: int, instrument_id: int, qty: i
 def _is_secured(state: State, limits: AccountLimits, listing: Listing) -> bool:
     account_id, currency = limits.account_id, listing.instrument.currency
     if limits.account_type == AccountType.MARGIN:
-        return collateral(state, account_id, currency).spare(limits) >= 0
+        return free_margin(state, limits, currency) >= 0
     worth = appraise(state, account_id, currency)
     is_covered = not (listing.options and uncovered(state, account_id, listing))
     return is_covered and worth.cash >= 0 and worth.equity >= 0

@@ -9,6 +9,7 @@ from __future__ import annotations
 from exchange.engine.reference.book.availability import executable_qty
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.stale_orders import drop_crossing_orders
 from exchange.engine.reference.state import Listing, State
 from exchange.errors import check
 from exchange.model.enums import Phase
@@ -20,6 +21,8 @@ MET_AGAIN_MAX = 100
 def retry_all_or_none(state: State, out: Emitter, listing: Listing) -> bool:
     """Try them once; say whether one executed."""
     executed = False
+    if listing.is_guarded and (listing.whole_bids or listing.whole_asks):
+        drop_crossing_orders(state, out, listing)
     for order_id in sorted(_in_reach(listing)):
         order = state.orders[order_id]
         if not order.is_resting:

@@ -57,7 +57,7 @@ def follow_underlyings(state: State, out: Emitter) -> None:
                     move(state, out, option, Phase.HALTED, (BY_ENGINE, "underlying halted"))
             elif option.session.holds & HaltScope.UNDERLYING:
                 option.session.holds -= HaltScope.UNDERLYING
-                if _may_reopen(option):
+                if may_reopen(option):
                     reopen(state, out, option, (BY_ENGINE, "underlying resumed"))
 
 
@@ -109,7 +109,7 @@ def _judge_resume(state: State, command: Resume) -> Verdict:
     if verdict.reason:
         return verdict
     scope = in_scope(state, command.instrument_id, command.asset_class)
-    if any(_ended_by(command, x) or _may_reopen(x) for x in scope):
+    if any(_ended_by(command, x) or may_reopen(x) for x in scope):
         return verdict
     barred = any(x.phase == Phase.HALTED and x.session.is_barred for x in scope)
     return refuse(R.HALTED_UNTIL_NEXT_DAY if barred else R.WRONG_PHASE, _symbol_of(scope, command))
@@ -124,7 +124,7 @@ def _resume(state: State, out: Emitter, command: Resume) -> None:
     for listing in scope:
         if command.direct and listing.underlying and not listing.underlying.halts_options:
             listing.session.holds &= ~HaltScope.UNDERLYING.value
-        if not _may_reopen(listing):  # the uncross of one may trip the breaker of all
+        if not may_reopen(listing):  # the uncross of one may trip the breaker of all
             continue
         if command.direct:
             move_on(state, out, listing, Phase.CONTINUOUS, why)
@@ -143,7 +143,8 @@ def _ended_by(command: Resume, listing: Listing) -> int:
     return listing.session.holds & -_scope_of(command) & ~HaltScope.UNDERLYING.value
 
 
-def _may_reopen(listing: Listing) -> bool:
+def may_reopen(listing: Listing) -> bool:
+    """Whether it is halted although nothing holds it."""
     session = listing.session
     return listing.phase == Phase.HALTED and not session.holds and not session.is_barred
 

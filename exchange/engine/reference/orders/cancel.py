@@ -13,6 +13,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import NOT_REFUSED
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.identity import current, key_of, own_order_id, resolve, scoped
+from exchange.engine.reference.orders.missed_cancels import note_mass_cancel
 from exchange.engine.reference.orders.removal import cancel, cancel_all
 from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.origin import Origin
@@ -160,6 +161,7 @@ def mass_cancel(state: State, out: Emitter, command: MassCancel, origin: Origin)
         MassCanceled(member_id, account_id, instrument_id, side, len(orders), cl_ord_id, scope)
     )
     cancel_all(state, out, orders, CancelReason.MASS_CANCEL)
+    note_mass_cancel(state, command)
 
 
 def _refuse_mass_cancel(state: State, command: MassCancel) -> int:

@@ -40,7 +40,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.pegs import enter_peg
 from exchange.engine.reference.orders.protection import protect_incoming
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.orders.stale_orders import drop_opening_orders
+from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
 from exchange.engine.reference.perpetuals.order_checks import admit_incoming
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
@@ -76,7 +76,7 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
         return
     matches = listing.phase == _CONTINUOUS and order.time_in_force != _AT_THE_CLOSE
     if matches:
-        drop_opening_orders(state, out, listing, order.side, bound_of(listing, order))
+        drop_unsafe_orders(state, out, listing, order.side, bound_of(listing, order))
     if matches and order.price:
         _keep_within_limits(state, out, listing, order)
     if not _may_act(state, out, listing, order):

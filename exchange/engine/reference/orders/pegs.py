@@ -32,6 +32,9 @@ from __future__ import annotations
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
+from exchange.engine.reference.risk.marks import protection_price
+from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, PegType, Phase, Side
 from exchange.model.event import Restated
@@ -88,17 +91,18 @@ def peg_price(listing: Listing, order: Order, reference: tuple[int, int]) -> int
             return 0
     price = base + terms.peg_offset
     tick = listing.instrument.tick_size
+    cap = tighter(order.side, order.cap_price, protection_price(listing, order.side))
     if buying:
         if ask and price >= ask:
             price = ask - tick
         if terms.peg_limit:
             price = min(price, terms.peg_limit)
-        if order.cap_price:
-            price = min(price, order.cap_price // tick * tick)
+        if cap:
+            price = min(price, cap // tick * tick)
     else:
         if bid and price <= bid:
             price = bid + tick
-        price = max(price, terms.peg_limit, -(-order.cap_price // tick) * tick)
+        price = max(price, terms.peg_limit, -(-cap // tick) * tick)
     if price > 0:
         price = listing.matching.within_band(order.side, price)
     if terms.peg != _MIDPOINT:
@@ -121,6 +125,7 @@ def _place(state: State, out: Emitter, listing: Listing, order: Order, price: in
         order.last_ts_ns = state.now_ns
         out.emit(Restated(CancelReason.PEG_REPRICED.value, order.state()))
     if price and midpoint:
+        drop_unsafe_orders(state, out, listing, order.side, price)
         match(state, out, listing, order)
         if not order.leaves_qty:
             return

@@ -8,12 +8,11 @@ from exchange.engine.reference.book.availability import is_in_reach, price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.orders.stale_orders import closable
-from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.orders.stale_orders import closable, covers_loss
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.shortfall import price_text
-from exchange.engine.reference.risk.stale_positions import in_root
+from exchange.engine.reference.risk.valuation import Change
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
@@ -63,9 +62,9 @@ def protect_incoming(state: State, out: Emitter, listing: Listing, order: Order)
         cancel(state, out, order, CancelReason.STALE_PRICE)
         return False
     bound = protection_price(listing, order.side)
-    if not bound or is_dark(order.flags):
+    if not bound or not _is_lit_limit_or_market(order):
         return True
-    if not order.price or order.ord_type == OrdType.PEGGED:
+    if not order.price:
         order.cap_price = tighter(order.side, order.cap_price, bound)
     elif not is_in_reach(order.side, bound, order.price) and (
         order.terms.stop_price
@@ -103,11 +102,10 @@ def _can_afford(state: State, listing: Listing, order: NewOrder | Order, offer: 
         return True
     exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
     others = (exposure.buy_qty if order.side == Side.BUY else exposure.sell_qty) - offer.former_qty
-    loss = abs(offer.price - quoted_mark(listing)) * (offer.qty + others) * listing.scale
-    currency, limits = listing.instrument.currency, state.risk.account_limits[order.account_id]
-    worth = collateral(state, order.account_id, currency)
-    closes = offer.qty + others <= closable(state, order.account_id, listing, order.side)
-    return in_root(state, loss, currency) <= (worth.equity if closes else worth.spare(limits))
+    qty, more = offer.qty + others, max(offer.qty - offer.former_qty, 0)
+    change = Change(order.instrument_id, order.side, more, more * offer.price * listing.scale)
+    loss = qty * abs(offer.price - quoted_mark(listing))
+    return covers_loss(state, order.account_id, change, qty, loss)
 
 
 def _refusal(state: State, listing: Listing, reason: R, problem: str) -> int:

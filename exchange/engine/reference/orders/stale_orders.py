@@ -1,14 +1,22 @@
-"""R18.4, R19.4: without a trustworthy price, no resting order opens a leveraged position.
+"""R18.4, R19.3, R19.4: cancel the resting orders that the valuation price no longer allows.
 
 Orders are canceled only when they are about to trade, so a short outage empties no book.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import takewhile
+
 from exchange.engine.reference.book.availability import is_in_reach
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.stale_positions import in_root
+from exchange.engine.reference.risk.valuation import Change, held_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.versions.rules_version import RULES_11
@@ -20,21 +28,52 @@ def closable(state: State, account_id: int, listing: Listing, side: int) -> int:
     return -held if side == Side.BUY else held
 
 
-def drop_opening_orders(
-    state: State, out: Emitter, listing: Listing, side: int, limit: int
-) -> None:
+def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: int) -> bool:
+    """Whether a margin account, with a change to its orders, can trade `qty` at a loss."""
+    listing = state.listings[change.instrument_id]
+    currency, limits = listing.instrument.currency, state.risk.account_limits[account_id]
+    worth = collateral(state, account_id, currency, change)
+    closes = qty <= closable(state, account_id, listing, change.side)
+    funds = worth.equity if closes else worth.spare(limits)
+    return in_root(state, loss * listing.scale, currency) <= funds
+
+
+def drop_unsafe_orders(state: State, out: Emitter, listing: Listing, side: int, limit: int) -> None:
     """Cancel those that an incoming order of this side and limit (0 = none) could meet."""
-    if listing.perpetual:
-        if listing.supplied.until_ts_ns or state.rules_version < RULES_11:
-            return
-    elif not listing.guard.valuation.is_stale:
-        return
-    opposite = listing.book.opposite(side)
-    met = list(opposite.market.values())
-    for level in opposite.best_first():
-        if not is_in_reach(side, limit, level.price):
-            break
-        met += [*level.queue.values(), *level.dark.values()]
+    opposite, valuation = listing.book.opposite(side), listing.guard.valuation
+    lacks_index = listing.perpetual and not listing.supplied.until_ts_ns
+    if valuation.is_stale or (lacks_index and state.rules_version >= RULES_11):
+        met = [*opposite.market.values(), *_within(opposite, side, limit)]
+        _drop_opening(state, out, listing, met)
+    if valuation.protection_bp and (mark := quoted_mark(listing)):
+        width = width_at(listing, mark)
+        far = takewhile(
+            lambda x: (mark - x.price if side == Side.BUY else x.price - mark) > width,
+            _within(opposite, side, limit),
+        )
+        _drop_unfunded(state, out, mark, list(far))
+
+
+def _within(opposite: BookSide, side: int, limit: int) -> Iterator[Order]:
+    for level in takewhile(lambda x: is_in_reach(side, limit, x.price), opposite.best_first()):
+        yield from level.queue.values()
+        yield from level.dark.values()
+
+
+def _drop_unfunded(state: State, out: Emitter, mark: int, far: list[Order]) -> None:
+    kept: dict[int, tuple[int, int]] = {}
+    for order in far:
+        if (owner := order.account_id) not in state.risk.margin_accounts:
+            continue
+        qty, loss = kept.get(owner, (0, 0))
+        qty, loss = qty + order.leaves_qty, loss + order.leaves_qty * abs(order.price - mark)
+        if covers_loss(state, owner, Change(order.instrument_id, order.side, 0, 0), qty, loss):
+            kept[owner] = qty, loss
+        else:
+            cancel(state, out, order, CancelReason.UNFUNDED)
+
+
+def _drop_opening(state: State, out: Emitter, listing: Listing, met: list[Order]) -> None:
     rooms: dict[int, int] = {}
     for order in met:
         owner = order.account_id
@@ -48,8 +87,8 @@ def drop_opening_orders(
 
 
 def drop_crossing_orders(state: State, out: Emitter, listing: Listing) -> None:
-    """The same before an uncross."""
+    """The same before resting orders trade with each other."""
     for side in (listing.book.bids, listing.book.asks):
         best = next((level.price for level in side.best_first()), 0)
         if best or side.market:
-            drop_opening_orders(state, out, listing, side.side, 0 if side.market else best)
+            drop_unsafe_orders(state, out, listing, side.side, 0 if side.market else best)

@@ -157,6 +157,9 @@ def _above_cap(state: State, order: NewOrder | Order, ticket: Ticket) -> str:
     held = state.position(order.account_id, order.instrument_id)
     opened = ticket.qty - max(-sign_of(order.side) * held, 0)
     if listing.phase != Phase.CONTINUOUS:  # the whole side may execute at once
+        position = state.perpetuals.position(order.account_id, order.instrument_id)
+        if ticket.qty + orders_of(state, position, ticket.replaces)[sign_of(order.side)].qty <= 0:
+            return ""
         side = listing.book.side(order.side)
         opened += sum(x.leaves_qty for x in side.market.values())
         opened += sum(level.auction_qty for level in side.best_first())

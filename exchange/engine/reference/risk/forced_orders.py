@@ -19,6 +19,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.new_order import accept
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.retries import remember
+from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.risk.asset_rates import asset_links, root_of
 from exchange.engine.reference.risk.marks import mark_of
@@ -75,7 +76,10 @@ def force(state: State, out: Emitter, account_id: int, listing: Listing, positio
     source = LIQUIDATION if state.rules_version >= RULES_11 else ""
     forced = Forced(-qty if position > 0 else qty, source=source)
     order = accept_forced(state, out, account_id, listing, forced)
+    drop_unsafe_orders(state, out, listing, order.side, order.cap_price)
     match(state, out, listing, order)
+    if order.cum_qty and source:
+        state.risk.liquidated[account_id, order.instrument_id] = state.last_trade_id
     if order.leaves_qty:
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
     return order.cum_qty

@@ -13,6 +13,7 @@ from exchange.engine.port import KillSwitchView
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.missed_cancels import note_mass_cancel
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.risk.runaway_counters import start_window
 from exchange.engine.reference.state import State
@@ -117,6 +118,7 @@ def _ended_by_operator(state: State, command: OperatorCancel) -> list[Order]:
 def _operator_cancel(state: State, out: Emitter, command: OperatorCancel) -> None:
     orders = _ended_by_operator(state, command)
     cancel_all(state, out, orders, CancelReason.CANCELED_BY_OPERATOR)
+    note_mass_cancel(state, command)
 
 
 KILL_SWITCH_RULES: dict[type, AdminRule] = {

@@ -36,6 +36,7 @@ from exchange.engine.reference.risk.price_protection import collar_bp, judged_at
 from exchange.engine.reference.risk.rate import is_rate_exceeded
 from exchange.engine.reference.risk.requirements import UNKNOWN_VALUE, counts_slippage, share
 from exchange.engine.reference.risk.restrict import is_restricted
+from exchange.engine.reference.risk.stale_positions import needs_stale_collateral
 from exchange.engine.reference.risk.valuation import (
     Change,
     Worth,
@@ -152,6 +153,8 @@ def _refuse_exposure(state: State, limits: AccountLimits, ask: Ask) -> int:
             return refusal
     if ask.listing.perpetual:
         return 0
+    if needs_stale_collateral(state, limits, ask.change) and _opens(state, ask):
+        return R.STALE_PRICE
     if ask.listing.instrument.base_asset:
         return refuse_pair_funds(state, limits, ask.change)
     currency = ask.listing.instrument.currency

@@ -120,6 +120,8 @@ class RiskBooks:
         self.obligation_count = 0
         self.position_limits: dict[int, dict[int, int]] = {}  # after splits, by instrument
         self.exercised: dict[tuple[int, int], int] = {}  # the last trade id before an exercise
+        self.liquidated: dict[tuple[int, int], int] = {}  # the last trade id of a liquidation
+        self.mass_cancels: dict[tuple[int, int, int, int, int], int] = {}  # `missed_cancels.py`
         self.guards: dict[tuple[int, int], dict[str, RunawayGuard]] = {}  # by currency
         self.refused: tuple[int, tuple[int, ...]] | None = None  # the last account and change
         self.guards_touched: set[tuple[int, int]] = set()
@@ -203,6 +205,7 @@ class RiskBooks:
         self.recalled = {key: record for key, record in self.recalled.items() if key >= before}
         self.first_recent_trade_id = max(self.first_recent_trade_id, before)
         self.exercised = {key: last for key, last in self.exercised.items() if last >= before}
+        self.liquidated = {key: last for key, last in self.liquidated.items() if last >= before}
 
     def finish_trades(self, instrument_id: int) -> None:
         """No trade of this instrument until now can be busted or corrected any more."""

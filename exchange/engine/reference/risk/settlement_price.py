@@ -12,6 +12,7 @@ from exchange.engine.reference.risk.marks import width_at
 from exchange.engine.reference.risk.price_guard import follow_price, pinned, publish
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.valuation import THIN_VOLUME
+from exchange.model.units import PRICE_MAX
 from exchange.model.versions.rules_version import RULES_11
 
 
@@ -35,10 +36,18 @@ def settlement_of(state: State, listing: Listing) -> Settlement:
         price = valuation.held(price)
     index = listing.supplied.mark.index_price
     lapsed = valuation.price if valuation.low == valuation.high else 0
-    anchor = index or lapsed or instrument.reference_price
+    anchor = index or lapsed or instrument.reference_price or _entry_price(state, listing, interest)
     is_far = abs(price - anchor) > width_at(listing, anchor)
     is_doubted = valuation.is_stale or (is_far and (index or valuation.price or is_thin))
-    return Settlement(price, anchor if interest and is_doubted else 0)
+    return Settlement(price, anchor if price and interest and is_doubted else 0)
+
+
+def _entry_price(state: State, listing: Listing, interest: int) -> int:
+    """The average price at which the open interest was bought."""
+    number = listing.instrument.instrument_id
+    longs = (owner for owner, held in state.positions.items() if held.get(number, 0) > 0)
+    cost = sum(state.risk.cost(owner, number) for owner in longs)
+    return max(min(cost // (interest * listing.scale), PRICE_MAX), 1) if interest else 0
 
 
 def close_valuation(state: State, out: Emitter, listing: Listing) -> int:

@@ -14,6 +14,7 @@ from exchange.engine.reference.risk.requirements import (
     secured_cash,
     share,
 )
+from exchange.engine.reference.risk.stale_positions import stale_margin
 from exchange.engine.reference.risk.valuation import Change, appraise, involved, leg_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
@@ -31,6 +32,7 @@ _EXPLAINED = frozenset(
         R.INSUFFICIENT_MARGIN,
         R.CREDIT_LIMIT_EXCEEDED,
         R.ACCOUNT_IN_MARGIN_CALL,
+        R.STALE_PRICE,
     }
 )
 
@@ -104,9 +106,11 @@ def explain(state: State, reason: int) -> str:
         return _explain_cash(state, limits, listing, change, reason)
     root = root_of(state, listing.instrument.currency)
     then = collateral(state, account_id, root, change)
-    if reason == R.INSUFFICIENT_MARGIN:
-        figures = (then.initial(limits) + then.fees, then.equity)
-        return cash_shortfall(state, limits, "initial margin with this order", figures, root)
+    if reason in {R.INSUFFICIENT_MARGIN, R.STALE_PRICE}:
+        doubt = stale_margin(state, limits, root) if reason == R.STALE_PRICE else 0
+        what = "holdings at stale prices" if doubt else "this order"
+        figures = (then.initial(limits) + then.fees + doubt, then.equity)
+        return cash_shortfall(state, limits, f"initial margin with {what}", figures, root)
     if reason == R.CREDIT_LIMIT_EXCEEDED:
         figures = (then.worst + max(-then.equity, 0), limits.credit_limit)
         return cash_shortfall(state, limits, "credit with this order", figures, root)

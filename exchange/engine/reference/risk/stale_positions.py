@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 from exchange.engine.reference.risk.asset_rates import asset_links, rate_of, root_of, to_root
+from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import quoted_mark
+from exchange.engine.reference.risk.requirements import has_own_margin, share
+from exchange.engine.reference.risk.valuation import Change
 from exchange.engine.reference.state import State
+from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.units import CASH_SCALE
 
 
@@ -14,16 +18,43 @@ def in_root(state: State, amount: int, currency: str) -> int:
     return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
 
 
-def stale_value(state: State, account_id: int, currency: str) -> int:
-    """The value of such holdings in a currency's pool. Options count at least at their strike."""
+def stale_value(state: State, account_id: int, currency: str, margin_bp: int = 0) -> int:
+    """The value of such holdings in a currency's pool, less the account's margin rate on them.
+
+    Options count at least at their strike.
+    """
     root, total = root_of(state, currency), 0
     for number, qty in state.positions.get(account_id, {}).items():
         listing = state.listings[number]
         is_stale = any(x and x.guard.valuation.is_stale for x in (listing, listing.underlying))
         if is_stale and root_of(state, listing.instrument.currency) == root:
             price = max(quoted_mark(listing), listing.instrument.option.strike_price)
-            total += in_root(state, abs(qty) * price * listing.scale, listing.instrument.currency)
+            value = in_root(state, abs(qty) * price * listing.scale, listing.instrument.currency)
+            total += value if has_own_margin(listing) else max(value - share(value, margin_bp), 0)
     for asset, link in asset_links(state).items():
         if link.pair and link.pair.guard.valuation.is_stale and link.root == root:
             total += in_root(state, abs(state.risk.balance(account_id, asset)), asset)
     return total
+
+
+def stale_margin(state: State, limits: AccountLimits, currency: str) -> int:
+    """What such holdings need beyond their initial margin, so that they secure nothing."""
+    return stale_value(state, limits.account_id, currency, limits.margins_bp()[0])
+
+
+def free_margin(state: State, limits: AccountLimits, currency: str) -> int:
+    """The spare margin that rests on current prices; it can be negative."""
+    spare = collateral(state, limits.account_id, currency).spare(limits)
+    return spare - stale_margin(state, limits, currency)
+
+
+def needs_stale_collateral(state: State, limits: AccountLimits, change: Change) -> bool:
+    """Whether only such holdings would cover a change to the account's orders."""
+    currency = state.listings[change.instrument_id].instrument.currency
+    if limits.account_type != AccountType.MARGIN:
+        return False
+    doubt = stale_margin(state, limits, currency)
+    return (
+        doubt > 0
+        and 0 <= collateral(state, limits.account_id, currency, change).spare(limits) < doubt
+    )

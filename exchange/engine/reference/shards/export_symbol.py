@@ -26,13 +26,13 @@ from exchange.engine.reference.risk.asset_rates import asset_links
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.order_holds import has_holds_in
-from exchange.engine.reference.risk.price_guard import restart_guard
-from exchange.engine.reference.risk.requirements import share
+from exchange.engine.reference.risk.price_guard import pinned, restart_guard
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import set_aside
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.valuation import Worth, appraise
 from exchange.engine.reference.shards import parcel as p
+from exchange.engine.reference.shards.backing import backing
 from exchange.engine.reference.snapshot.margin_sections import position_limits
 from exchange.engine.reference.snapshot.retirement_sections import PairRow
 from exchange.engine.reference.snapshot.rows import QueueRow, TriggeredRow
@@ -61,7 +61,7 @@ from exchange.model.store.shard_transfer import (
     ExportSymbol,
 )
 from exchange.model.units import NS_PER_S
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 
 
 def active_listings(state: State) -> list[Listing]:
@@ -219,6 +219,9 @@ def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
     places = [*listing.book.queued_ids(), *(order.order_id for order in listing.dark.by_place())]
     open_ids = {order.order_id for order in orders}
     exits = (row for _, rows in sorted(state.brackets.exits.items()) for row in rows)
+    valuation, mark = listing.guard.valuation, listing.supplied.mark.mark_price
+    if mark and state.rules_version >= RULES_11:
+        valuation = pinned(listing, mark, is_stale=False)
     return p.Parcel(
         head=[head],
         trail=[TrailRow(number, *trade) for trade in session.trail],
@@ -246,7 +249,7 @@ def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
         matching=[listing.matching.rules] * (listing.matching.rules != MatchingRules(number)),
         position_limits=[x for x in position_limits(state) if x.instrument_id == number],
         earlier_ids=_earlier_ids(state, orders) if state.rules_version >= RULES_10 else [],
-        valuations=[x for x in [listing.guard.valuation] if x != ValuationChanged(number)],
+        valuations=[x for x in [valuation] if x != ValuationChanged(number)],
     )
 
 
@@ -314,8 +317,9 @@ def _take_account(
         state.move_position(*key, -qty)
         out.emit(PositionAdjusted(*key, -qty, mark_of(listing), 0, *why))
     assets, amounts = (instrument.currency, instrument.base_asset), [0, 0]
+    is_long = qty >= 0
     for at, worth in enumerate(before):
-        amounts[at] = _backing(state, account_id, worth, appraise(state, account_id, assets[at]))
+        amounts[at] = backing(state, account_id, assets[at], worth, is_long=is_long)
     if takes_base:
         hold = state.withdrawal_holds.get((account_id, assets[1]), 0)
         amounts[1] = max(amounts[1], state.risk.balance(account_id, assets[1]) - hold)
@@ -324,19 +328,6 @@ def _take_account(
             book_cash(state, out, account_id, (asset, -amount), why)
     member_id = state.accounts[account_id].member_id
     return p.MovedAccount(account_id, member_id, qty, *figures, *amounts)
-
-
-def _backing(state: State, account_id: int, before: Worth, after: Worth) -> int:
-    """What leaves a balance. It is negative where a margin loan goes with the position."""
-    limits = state.risk.account_limits.get(account_id)
-    if limits is None or not limits.account_type:
-        return 0
-    if limits.account_type == AccountType.CASH:
-        needed = before.reserved + before.owed - after.reserved - after.owed
-        return max(min(needed, before.cash), 0)
-    rated = before.worst - before.own.worst - (after.worst - after.own.worst)
-    margin = share(rated, limits.margins_bp()[0]) + before.own.initial - after.own.initial
-    return margin + before.fees - after.fees - (before.equity - after.equity)
 
 
 def _drop_terms(state: State, out: Emitter, listing: Listing, parcel: p.Parcel) -> None:

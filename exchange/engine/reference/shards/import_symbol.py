@@ -13,6 +13,7 @@ from exchange.engine.reference.book.stop_index import Triggered
 from exchange.engine.reference.control import record_store
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.day_end import expire_day_orders, roll_over
+from exchange.engine.reference.control.halts import may_reopen, reopen
 from exchange.engine.reference.control.instrument_terms import expire_instrument, schedule_expiry
 from exchange.engine.reference.control.phase import close_listings
 from exchange.engine.reference.control.phase_change import move
@@ -21,8 +22,9 @@ from exchange.engine.reference.control.schedule import set_step_timer
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.bracket_book import BracketExit
 from exchange.engine.reference.orders.idempotency import RememberedOrder, fingerprint
+from exchange.engine.reference.orders.missed_cancels import missed_cancel
 from exchange.engine.reference.orders.quote_book import QuoteGuard
-from exchange.engine.reference.orders.removal import cancel, expire
+from exchange.engine.reference.orders.removal import cancel, cancel_all, expire
 from exchange.engine.reference.orders.stops import STOPS
 from exchange.engine.reference.orders.validation import PRICED, is_killed
 from exchange.engine.reference.retirement.retire import retire_recent
@@ -63,6 +65,7 @@ from exchange.model.versions.rules_version import RULES_10
 from exchange.model.wire.records import COMMAND_KIND, COMMANDS
 
 _ACCEPTED = e.EventKind.ACCEPTED.value
+_WIDE_HALTS = HaltScope.MARKET.value | HaltScope.ASSET_CLASS.value
 
 
 def _parts(state: State, command: ImportSymbol) -> list[StoredRecord]:
@@ -81,6 +84,8 @@ def _judge(state: State, command: ImportSymbol) -> Verdict:
     parcel = _parcel(state, command)
     if parcel is None:
         return refuse(R.INVALID_FIELD, "parcel")
+    if (command.halts | command.resumes) & ~_WIDE_HALTS:
+        return refuse(R.INVALID_FIELD, "halts")
     symbol = parcel.head[0].instrument.symbol
     number = state.instrument_ids.get(symbol, 0)
     if number and state.listings[number].instrument.status != InstrumentStatus.MOVED:
@@ -118,7 +123,11 @@ def _import(state: State, out: Emitter, command: ImportSymbol) -> None:
     _take_used_ids(state, parcel)
     for row in parcel.earlier_ids:
         state.names.add_earlier(orders[row.key].order_id, row.value)
+    if command.cancels and listing.phase == Phase.HALTED:
+        cancel_all(state, out, list(orders.values()), CancelReason.CANCEL_ON_TRADING_HALT)
     _catch_up(state, out, listing, head, others)
+    if head.holds & command.resumes and may_reopen(listing):
+        reopen(state, out, listing, (command.operator, command.reason))
     for part in _parts(state, command):
         record_store.delete_record(
             state, out, DeleteRecord(ANY_VERSION, PARCELS, part.key, "", command.operator)
@@ -198,11 +207,12 @@ def _take_session(
 ) -> None:
     head, session = parcel.head[0], listing.session
     others = [x for x in active_listings(state) if x is not listing]
-    phase, halted_from, session.holds = head.phase, head.halted_from, head.holds
+    phase, halted_from, halts = head.phase, head.halted_from, command.halts
     if others and all(x.session.holds & HaltScope.MARKET for x in others):
-        session.holds |= HaltScope.MARKET.value
-        if phase in OPEN_PHASES:
-            phase, halted_from = Phase.HALTED, phase
+        halts |= HaltScope.MARKET.value
+    session.holds = head.holds & ~command.resumes | halts
+    if halts and phase in OPEN_PHASES:
+        phase, halted_from = Phase.HALTED, phase
     if phase != Phase.CLOSED:
         move(state, out, listing, Phase(phase), (command.operator, command.reason))
     session.halted_from, session.levels_tripped = halted_from, head.levels_tripped
@@ -362,6 +372,8 @@ def _catch_up(
         )
         if is_killed(state, scopes):
             cancel(state, out, order, CancelReason.KILL_SWITCH)
+        elif reason := missed_cancel(state, order, head.exported_ns):
+            cancel(state, out, order, reason)
         elif order.time_in_force == TimeInForce.GTD and order.expire_ts_ns <= state.now_ns:
             expire(state, out, order, CancelReason.GOOD_TILL_DATE)
     is_new_day = state.day_start_ns > head.exported_ns

@@ -28,7 +28,7 @@ from exchange.model.wire import margin_records as m
 
 
 class ExercisedRow(msgspec.Struct, frozen=True, gc=False):
-    """The last trade id before an account exercised an option."""
+    """The last trade id before an account exercised an option, or of its liquidation."""
 
     account_id: int
     instrument_id: int
@@ -127,6 +127,14 @@ def _exercised_rows(state: State) -> list[ExercisedRow]:
     return [ExercisedRow(*key, trade_id) for key, trade_id in sorted(state.risk.exercised.items())]
 
 
+def _liquidated_rows(state: State) -> list[ExercisedRow]:
+    return [ExercisedRow(*key, trade_id) for key, trade_id in sorted(state.risk.liquidated.items())]
+
+
+def _load_liquidated(state: State, row: ExercisedRow) -> None:
+    state.risk.liquidated[row.account_id, row.instrument_id] = row.trade_id
+
+
 def _load_exercised(state: State, row: ExercisedRow) -> None:
     state.risk.exercised[row.account_id, row.instrument_id] = row.trade_id
 
@@ -180,6 +188,7 @@ _SECTIONS: tuple[Section, ...] = (
     Section(RUNAWAY_HELD_ROW, _held_rows, _load_held),
 )
 MARGIN_SECTIONS = tuple(section._replace(since=RULES_10) for section in _SECTIONS)
+LIQUIDATED = Section(EXERCISED_ROW, _liquidated_rows, _load_liquidated, RULES_11)
 PRICE_GUARDS = Section(
     Layout(
         PriceGuard,

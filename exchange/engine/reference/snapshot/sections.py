@@ -17,8 +17,12 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.dark_sections import DARK_SECTIONS
-from exchange.engine.reference.snapshot.margin_sections import MARGIN_SECTIONS, PRICE_GUARDS
-from exchange.engine.reference.snapshot.order_sections import ORDER_SECTIONS
+from exchange.engine.reference.snapshot.margin_sections import (
+    LIQUIDATED,
+    MARGIN_SECTIONS,
+    PRICE_GUARDS,
+)
+from exchange.engine.reference.snapshot.order_sections import MASS_CANCELS, ORDER_SECTIONS
 from exchange.engine.reference.snapshot.perpetual_sections import PERPETUAL_SECTIONS
 from exchange.engine.reference.snapshot.retirement_sections import (
     EARLIER_IDS,
@@ -275,6 +279,8 @@ SECTIONS: tuple[Section, ...] = (
     *PERPETUAL_SECTIONS,
     EARLIER_IDS,
     FORMER_KEYS,
+    LIQUIDATED,
+    MASS_CANCELS,
     PRICE_GUARDS,
 )
 

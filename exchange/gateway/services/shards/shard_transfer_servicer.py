@@ -15,7 +15,6 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.gateway.services.admin_desk import AdminDesk, Signature
-from exchange.gateway.services.shards.missed_halts import halting_writes
 from exchange.gateway.services.shards.transfer_totals import debited
 from exchange.model.command import Command
 from exchange.model.money.risk import POSITION_MAX
@@ -31,8 +30,9 @@ from exchange.model.store.shard_transfer import (
     MoveFunds,
 )
 from exchange.model.units import TEXT_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.model.wire.codec import encode_command
+from exchange.older_rules.parcel_halts import halting_writes
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import member_id_of, readable_member_id
 from exchange.rpc.call import Call
@@ -40,6 +40,7 @@ from exchange.rpc.ports import Core
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.admin_outcome import raise_if_refused, read_outcome
 from exchange.rpc.translate.header import response_header
+from exchange.rpc.translate.missed_halts import with_missed_halts
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_account, named_instrument, named_member
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
@@ -264,6 +265,9 @@ class ShardTransferServicer:
         command = ImportSymbol(*self._step(request.step, model.IMPORTED, call))
         async with self._guard.controlling:
             await self._core.query(lambda _: None)  # lets the copy of the records catch up
+            if self._directory.rules_version >= RULES_11:
+                command = with_missed_halts(self._directory, command, request.known_halts)
+                return await self._desk.answer(command, pb.ImportSymbolResponse)
             writes = halting_writes(self._directory, command, request.known_halts)
             if not writes:
                 return await self._desk.answer(command, pb.ImportSymbolResponse)

@@ -48,6 +48,19 @@ inline Verdict judge_exercised(const State& s, const TradeRecord& r, int64_t qty
   return permit();
 }
 
+// Taking back what a liquidation has closed since would open the opposite position.
+[[gnu::cold]] inline Verdict judge_liquidated(State& s, const TradeRecord& r, int64_t qty) {
+  for (auto [who, account_id, order_id, sign] :
+       {std::tuple{"the buyer", r.buy_account_id, r.buy_order_id, 1}, {"the seller", r.sell_account_id, r.sell_order_id, -1}}) {
+    auto last = s.liquidated.find({account_id, r.instrument_id});
+    if (last == s.liquidated.end() || r.trade_id >= last->second || s.orders.find(order_id)->name->identity().source == "liquidation") continue;
+    if (i128 held = sign * held_qty(s, account_id, s.at(r.instrument_id)); 0 <= held && held < r.qty - qty)
+      return refuse(R::TRADE_FINAL_, std::string(who) + " was liquidated since, up to trade " + std::to_string(last->second) +
+                                         "; bust that first, or correct only the price");
+  }
+  return permit();
+}
+
 inline void set_current_fees(State& s, TradeRecord& r) {
   auto fees_of = [&](uint32_t account_id) {
     return schedule_of(s, r.instrument_id, s.account(account_id)->row.member_id);
@@ -56,7 +69,10 @@ inline void set_current_fees(State& s, TradeRecord& r) {
 }
 
 inline Verdict judge_result(State& s, const TradeRecord& r, int64_t price, int64_t qty) {
-  if (!s.at(r.instrument_id).perpetual) return judge_exercised(s, r, qty);
+  if (!s.at(r.instrument_id).perpetual) {
+    Verdict v = judge_exercised(s, r, qty);
+    return v.reason ? v : judge_liquidated(s, r, qty);
+  }
   TradeRecord now = r;
   now.price = price;
   now.qty = qty;

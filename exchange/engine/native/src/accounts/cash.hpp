@@ -10,7 +10,7 @@ namespace lockstep {
 
 inline bool is_secured(State& s, const AccountLimits& limits, const Listing& l) {
   uint32_t account_id = limits.account_id;
-  if (limits.account_type == AccountType::MARGIN_) return !collateral(s, account_id, l.currency_id).spare(limits).negative();
+  if (limits.account_type == AccountType::MARGIN_) return !free_margin(s, limits, l.currency_id).negative();
   Worth w = appraise(s, account_id, l.currency_id);
   return (l.options.empty() || !uncovered(s, account_id, l)) && !w.cash.negative() && !w.equity.negative();
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "book/matching.hpp"
+#include "orders/stale_orders.hpp"
 
 namespace lockstep {
 
@@ -9,6 +10,7 @@ inline constexpr int kMetAgainMax = 100;  // everybody waits for these attempts
 
 inline bool retry_all_or_none(State& s, Emitter& out, Listing& l) {
   if (l.whole_bids.empty() && l.whole_asks.empty()) return false;
+  if (l.is_guarded) drop_crossing_orders(s, out, l);
   auto& within = s.chosen;
   within.clear();
   if (!l.whole_bids.empty() && !l.book.asks.rungs.empty()) {

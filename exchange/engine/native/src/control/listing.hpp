@@ -242,6 +242,9 @@ struct Listing {
   [[gnu::always_inline]] bool needs_price_checks(int side, int64_t price) const {
     return has_price_checks && (side == Side::BUY_ ? !price || price > safe_buy : price < safe_sale);
   }
+  bool may_meet_far_order(int side) const {
+    return side == Side::BUY_ ? book.asks.is_reached(safe_sale) : book.bids.is_reached(safe_buy);
+  }
   // R19.1: the protection width around a price. Options move further, and cheap ones most.
   int64_t width_at(int64_t price) const {
     i128 bp = guard.valuation.protection_bp ? guard.valuation.protection_bp : kProtectionBp;

@@ -1,8 +1,9 @@
 // R2, R9.2: a member's cancel and mass cancel.
 #pragma once
 
-#include "orders/validation.hpp"
+#include "orders/missed_cancels.hpp"
 #include "orders/retries.hpp"
+#include "orders/validation.hpp"
 #include "risk/shortfall.hpp"
 
 namespace lockstep {
@@ -102,6 +103,7 @@ inline void mass_cancel(State& s, Emitter& out, const MassCancel& c, const Origi
   out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side,
                         static_cast<uint32_t>(orders.size()), c.cl_ord_id, c.id_scope});
   cancel_all(s, out, orders, CancelReason::MASS_CANCEL_);
+  note_mass_cancel(s, c, c.quotes_only, CancelReason::MASS_CANCEL_);
 }
 
 }  // namespace lockstep

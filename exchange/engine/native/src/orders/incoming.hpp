@@ -82,13 +82,13 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
 [[gnu::noinline]] inline bool admit_by_mark(State& s, Emitter& out, Listing& l, Order* o) {
   if (!(l.perpetual ? perp::admit_incoming(s, out, l, o) : protect_incoming(s, out, l, o))) return false;
   if (l.phase == Phase::CONTINUOUS_ && o->time_in_force != TimeInForce::AT_THE_CLOSE_ && !o->in_dark_book() && o->ord_type != OrdType::PEGGED_)
-    drop_opening_orders(s, out, l, o->side, bound_of(l, o));
+    drop_unsafe_orders(s, out, l, o->side, bound_of(l, o));
   return true;
 }
 
 // Lets a live order that stands nowhere act as incoming order, and settles what is left.
 inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
-  if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price))) [[unlikely]]
+  if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price) || l.may_meet_far_order(o->side))) [[unlikely]]
     if (!admit_by_mark(s, out, l, o)) return;
   if (o->in_dark_book()) return enter_dark(s, out, l, o);
   if (o->ord_type == OrdType::PEGGED_) return enter_peg(s, out, l, o);

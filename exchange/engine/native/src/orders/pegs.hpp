@@ -30,14 +30,15 @@ inline int64_t peg_price(const Listing& l, const Order* o, int64_t bid, int64_t 
   }
   i128 price = base + t.peg_offset;
   int64_t tick = l.instrument.tick_size;
+  int64_t cap = l.is_guarded ? tighter(o->side, o->cap_price(), protection_price(l, o->side)) : o->cap_price();
   if (buying) {
     if (ask && price >= ask) price = static_cast<i128>(ask) - tick;
     if (t.peg_limit) price = std::min<i128>(price, t.peg_limit);
-    if (o->cap_price()) price = std::min<i128>(price, o->cap_price() / tick * tick);
+    if (cap) price = std::min<i128>(price, cap / tick * tick);
   } else {
     if (bid && price <= bid) price = static_cast<i128>(bid) + tick;
     price = std::max<i128>(price, t.peg_limit);
-    if (o->cap_price()) price = std::max(price, ceil_div(o->cap_price(), tick) * tick);
+    if (cap) price = std::max(price, ceil_div(cap, tick) * tick);
   }
   if (price > 0) price = l.within_band(o->side, price);
   if (!o->is_midpoint()) price = on_tick_table(l.instrument, price, o->side);
@@ -52,6 +53,7 @@ inline void place_peg(State& s, Emitter& out, Listing& l, Order* o, int64_t pric
     out.emit(Restated{CancelReason::PEG_REPRICED_, o->state()});
   }
   if (price && midpoint) {
+    drop_unsafe_orders(s, out, l, o->side, price);
     match(s, out, l, o);
     if (!o->leaves_qty) return;
   }

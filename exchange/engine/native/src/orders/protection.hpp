@@ -4,7 +4,6 @@
 #include "orders/stale_orders.hpp"
 #include "risk/price_protection.hpp"
 #include "risk/shortfall.hpp"
-#include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
@@ -35,10 +34,8 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   AccountEntry& a = *s.account(o.account_id);
   const Line* line = a.find(l.id());
   i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
-  Int256 loss = Int256(others + o.qty) * std::abs(o.price - l.quoted_mark()) * l.scale;
-  Collateral worth = collateral(s, o.account_id, l.currency_id);
-  bool closes = others + o.qty <= closable(s, o.account_id, l, o.side);
-  return in_root(s, loss, l.currency_id) <= (closes ? worth.equity : worth.spare(a.limits));
+  i128 qty = others + o.qty, more = std::max<int64_t>(o.qty - o.former_qty, 0);
+  return covers_loss(s, o.account_id, {l.id(), o.side, more, at_mark(more, o.price, l)}, qty, Int256(qty) * std::abs(o.price - l.quoted_mark()));
 }
 
 [[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem, int side = 0) {
@@ -67,8 +64,8 @@ inline bool protect_incoming(State& s, Emitter& out, Listing& l, Order* o) {
   Offer offer = offer_of(*o, o->leaves_qty, o->price);
   if (opens_on_stale_price(s, l, offer)) return cancel(s, out, o, CancelReason::STALE_PRICE_), false;
   int64_t bound = protection_price(l, o->side);
-  if (!bound || o->in_dark_book()) return true;
-  if (!o->price || o->ord_type == OrdType::PEGGED_) {
+  if (!bound || o->in_dark_book() || o->ord_type == OrdType::PEGGED_) return true;
+  if (!o->price) {
     s.extras_of(o).cap_price = tighter(o->side, o->cap_price(), bound);
   } else if (!is_in_reach(o->side, bound, o->price) && (o->terms().stop_price || o->is_exit() || first_price(s, l, offer))) {
     s.set_price(o, bound);

@@ -1,10 +1,10 @@
-// R18.4, R19.4: without a trustworthy price, no resting order opens a leveraged position.
+// R18.4, R19.3, R19.4: cancel the resting orders that the valuation price no longer allows.
 //
 // Orders are canceled only when they are about to trade, so a short outage empties no book.
 #pragma once
 
 #include "book/availability.hpp"
-#include "risk/valuation.hpp"
+#include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
@@ -13,9 +13,38 @@ inline i128 closable(State& s, uint32_t account_id, const Listing& l, int side) 
   return side == Side::BUY_ ? -held_qty(s, account_id, l) : held_qty(s, account_id, l);
 }
 
-// Cancels those that an incoming order of this side and limit (0 = none) could meet.
-[[gnu::noinline]] inline void drop_opening_orders(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
-  if (l.perpetual ? l.supplied.until_ts_ns || s.rules_version < kRules11 : !l.guard.valuation.is_stale) return;
+// Whether a margin account, with a change to its orders, can trade `qty` at a loss.
+inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty, const Int256& loss) {
+  const Listing& l = s.at(c.instrument_id);
+  Collateral worth = collateral(s, account_id, l.currency_id, c);
+  bool closes = qty <= closable(s, account_id, l, c.side);
+  return in_root(s, loss * l.scale, l.currency_id) <= (closes ? worth.equity : worth.spare(s.account(account_id)->limits));
+}
+
+[[gnu::noinline]] inline void drop_unfunded_far(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
+  int64_t mark = l.quoted_mark(), width = l.width_at(mark);
+  const auto& rungs = l.book.opposite(side).rungs;
+  std::vector<Order*> far;
+  for (size_t i = rungs.size(); mark && i-- > 0;) {
+    const Level& level = *rungs[i].level;
+    if (!is_in_reach(side, limit, level.price) || (side == Side::BUY_ ? mark - level.price : level.price - mark) <= width) break;
+    for (Order* o : {level.queue.head, level.dark.head})
+      for (; o; o = o->next)
+        if (s.margin_accounts.contains(o->account_id)) far.push_back(o);
+  }
+  std::map<uint32_t, std::pair<i128, Int256>> kept;
+  for (Order* o : far) {
+    auto [qty, loss] = kept[o->account_id];
+    qty += o->leaves_qty;
+    loss += i128{o->leaves_qty} * std::abs(o->price - mark);
+    if (covers_loss(s, o->account_id, {l.id(), o->side, 0, {}}, qty, loss))
+      kept[o->account_id] = {qty, loss};
+    else
+      cancel(s, out, o, CancelReason::UNFUNDED_);
+  }
+}
+
+[[gnu::noinline]] inline void drop_opening(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
   BookSide& opposite = l.book.opposite(side);
   std::vector<Order*> met;
   auto meet = [&](const Queue& queue) {
@@ -37,11 +66,17 @@ inline i128 closable(State& s, uint32_t account_id, const Listing& l, int side) 
   }
 }
 
-// The same before an uncross.
+// Cancels those that an incoming order of this side and limit (0 = none) could meet.
+inline void drop_unsafe_orders(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
+  if (l.perpetual ? !l.supplied.until_ts_ns && s.rules_version >= kRules11 : l.guard.valuation.is_stale) drop_opening(s, out, l, side, limit);
+  if (l.guard.valuation.protection_bp && l.may_meet_far_order(side)) drop_unfunded_far(s, out, l, side, limit);
+}
+
+// The same before resting orders trade with each other.
 inline void drop_crossing_orders(State& s, Emitter& out, Listing& l) {
   for (BookSide* side : {&l.book.bids, &l.book.asks})
     if (size_t levels = side->rungs.size(); levels || side->market.head)
-      drop_opening_orders(s, out, l, side->side, side->market.head ? 0 : side->rungs[levels - 1].level->price);
+      drop_unsafe_orders(s, out, l, side->side, side->market.head ? 0 : side->rungs[levels - 1].level->price);
 }
 
 }  // namespace lockstep

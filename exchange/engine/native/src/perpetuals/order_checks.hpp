@@ -58,6 +58,8 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
   if (!c.terms.open_interest_cap || t.flags & OrderFlag::REDUCE_ONLY_) return "";
   i128 opened = t.qty - std::max<i128>(-sign_of(t.side) * s.position(t.account_id, l.id()), 0);
   if (l.phase != Phase::CONTINUOUS_) {  // the whole side may execute at once
+    PositionEntry defaults;
+    if (t.qty + orders_of(s, position_or(s, t.account_id, l, defaults), t.replaces).of(sign_of(t.side)).qty <= 0) return "";
     for (Order* o = l.book.side(t.side).market.head; o; o = o->next) opened += o->leaves_qty;
     for (auto& rung : l.book.side(t.side).rungs) opened += rung.level->auction_qty;
   } else if (!price_taken(s, l, t.side, t.price, t.qty)) {

@@ -87,7 +87,7 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
   }
   s.trades.drop_before(oldest);
   s.trades.recalled.erase(s.trades.recalled.begin(), s.trades.recalled.lower_bound(oldest));
-  std::erase_if(s.exercised, [&](auto& row) { return row.second < oldest; });
+  for (auto* last_trades : {&s.exercised, &s.liquidated}) std::erase_if(*last_trades, [&](auto& row) { return row.second < oldest; });
   s.orders.each([](Order* o) { o->is_day_trade = false; });
 }
 

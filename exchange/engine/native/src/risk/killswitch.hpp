@@ -1,9 +1,10 @@
 // R9.1, R9.2: kill switches, and the operator's mass cancel.
 #pragma once
 
-#include "risk/runaway_counters.hpp"
-#include "orders/removal.hpp"
 #include "control/scope.hpp"
+#include "orders/missed_cancels.hpp"
+#include "orders/removal.hpp"
+#include "risk/runaway_counters.hpp"
 
 namespace lockstep {
 
@@ -83,6 +84,7 @@ inline uint64_t ended_count(State& s, const OperatorCancel& c) {
 }
 inline void effect(State& s, Emitter& out, const OperatorCancel& c) {
   cancel_all(s, out, ended_by(s, c), CancelReason::CANCELED_BY_OPERATOR_);
+  note_mass_cancel(s, c, false, CancelReason::CANCELED_BY_OPERATOR_);
 }
 
 }  // namespace lockstep

@@ -9,6 +9,7 @@
 #include "risk/rate.hpp"
 #include "risk/pair_funds.hpp"
 #include "risk/restrict.hpp"
+#include "risk/stale_positions.hpp"
 #include "accounts/trade_booking.hpp"
 
 namespace lockstep {
@@ -202,6 +203,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   Line& line = s.line_of(a, ask.change.instrument_id);
   if (Reason r = refuse_position(s, *limits, ask, line)) return r;
   if (ask.listing.perpetual) return 0;
+  if (s.stale_count && needs_stale_collateral(s, *limits, ask.change)) [[unlikely]]
+    return note_refusal(s, ask, R::STALE_PRICE_);
   if (ask.listing.is_pair) return note_refusal(s, ask, refuse_pair_funds(s, *limits, ask.change));
   bool is_uncovered = limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ &&
                       opens(s, ask, line);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "auctions/call_end.hpp"
+#include "perpetuals/pools.hpp"
 #include "risk/price_guard.hpp"
 
 namespace lockstep {
@@ -18,12 +19,21 @@ struct Settlement {
   return interest;
 }
 
+// The average price at which the open interest was bought.
+inline int64_t entry_price(State& s, const Listing& l) {
+  Int256 interest = open_interest_of(s, l), cost;
+  for (auto& a : s.accounts)
+    if (Line* line = a->find(l.id()); line && line->qty > 0) cost += line->cost;
+  return interest ? static_cast<int64_t>(max(min(perp::quotient(cost, interest * l.scale), kPriceMax), 1).w[0]) : 0;
+}
+
 [[gnu::cold]] inline Settlement settlement_of(State& s, const Listing& l) {
   const ValuationChanged& v = l.guard.valuation;
   int64_t price = final_price(l), index = l.supplied.mark.index_price;
   if (s.rules_version < kRules11 || l.guard.is_stated) return {price};
   if (l.supplied.mark.mark_price) return {l.supplied.mark.mark_price};
   int64_t anchor = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
+  if (!anchor && price) anchor = entry_price(s, l);
   auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
   if (price == held_by(v, price) && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
   Int256 interest = open_interest_of(s, l), volume;
@@ -31,7 +41,7 @@ struct Settlement {
   bool is_thin = times(volume, kThinVolume) < interest;
   if (is_thin || !l.session.auction_close) price = held_by(v, price);
   bool is_doubted = v.is_stale || (is_far() && (index || v.price || is_thin));
-  return {price, interest && is_doubted ? anchor : 0};
+  return {price, price && interest && is_doubted ? anchor : 0};
 }
 
 inline int64_t close_future(State& s, Emitter& out, Listing& l) {

@@ -3,6 +3,7 @@
 
 #include "risk/collateral.hpp"
 #include "risk/order_holds.hpp"
+#include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
@@ -98,7 +99,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   if (!s.perpetuals.refusal.empty()) return std::exchange(s.perpetuals.refusal, {});
   bool is_cash = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_POSITION_;
   bool is_pooled = reason == R::INSUFFICIENT_MARGIN_ || reason == R::CREDIT_LIMIT_EXCEEDED_ ||
-                   reason == R::ACCOUNT_IN_MARGIN_CALL_;
+                   reason == R::ACCOUNT_IN_MARGIN_CALL_ || reason == R::STALE_PRICE_;
   if (!s.refused || !(is_cash || is_pooled)) return "";
   auto [account_id, c] = *s.refused;
   if (is_frozen(s, account_id)) return kFrozenDetail;
@@ -110,6 +111,9 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   Collateral then = collateral(s, account_id, root, c);
   if (reason == R::INSUFFICIENT_MARGIN_)
     return cash_shortfall(s, limits, "initial margin with this order", then.initial(limits) + then.fees, then.equity, root);
+  if (reason == R::STALE_PRICE_)
+    return cash_shortfall(s, limits, "initial margin with holdings at stale prices",
+                          then.initial(limits) + then.fees + stale_margin(s, limits, root), then.equity, root);
   if (reason == R::CREDIT_LIMIT_EXCEEDED_)
     return cash_shortfall(s, limits, "credit with this order", then.worst + max(-then.equity, 0), limits.credit_limit, root);
   if (!is_in_margin_call(s, account_id, root)) return "margin is short in another currency";

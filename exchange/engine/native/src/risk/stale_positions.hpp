@@ -1,7 +1,7 @@
 // R19.4: how much of a margin account's equity rests on stale prices.
 #pragma once
 
-#include "risk/asset_rates.hpp"
+#include "risk/collateral.hpp"
 
 namespace lockstep {
 
@@ -10,20 +10,44 @@ inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
   return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
 }
 
-// The value of such holdings in a currency's pool. Options count at least at their strike.
-[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency) {
+// The value of such holdings in a currency's pool, less the account's margin rate on them.
+// Options count at least at their strike.
+[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, int64_t bp = 0) {
   Int256 total;
   if (!s.stale_count) return total;
   uint32_t root = root_of(s, currency);
   for (Line* line : s.account(account_id)->lines()) {
     const Listing& l = s.at(line->instrument_id);
     bool is_stale = l.guard.valuation.is_stale || (l.underlying && l.underlying->guard.valuation.is_stale);
-    if (is_stale && root_of(s, l.currency_id) == root)
-      total += in_root(s, abs(Int256(line->qty)) * std::max(l.quoted_mark(), l.strike()) * l.scale, l.currency_id);
+    if (!is_stale || root_of(s, l.currency_id) != root) continue;
+    Int256 value = in_root(s, abs(Int256(line->qty)) * std::max(l.quoted_mark(), l.strike()) * l.scale, l.currency_id);
+    total += l.has_own_margin ? value : max(value - share(value, bp), 0);
   }
   for (auto& [asset, link] : asset_links(s).by_asset)
     if (link.pair && link.pair->guard.valuation.is_stale && link.root == root) total += in_root(s, abs(s.balance(account_id, asset)), asset);
   return total;
+}
+
+// What such holdings need beyond their initial margin, so that they secure nothing.
+inline Int256 stale_margin(State& s, const AccountLimits& limits, uint32_t currency) {
+  return stale_value(s, limits.account_id, currency, margin_bp(limits, kInitial));
+}
+
+// The spare margin that rests on current prices; it can be negative.
+inline Int256 free_margin(State& s, const AccountLimits& limits, uint32_t currency) {
+  return collateral(s, limits.account_id, currency).spare(limits) - stale_margin(s, limits, currency);
+}
+
+// Whether only such holdings would cover an order that opens a position.
+[[gnu::noinline]] inline bool needs_stale_collateral(State& s, const AccountLimits& limits, const Change& c) {
+  uint32_t currency = s.at(c.instrument_id).currency_id;
+  Int256 doubt = limits.account_type == AccountType::MARGIN_ ? stale_margin(s, limits, currency) : Int256();
+  if (!doubt || c.qty <= 0) return false;
+  i128 held = held_qty(s, limits.account_id, s.at(c.instrument_id));
+  i128 open = open_qty(s, limits.account_id, s.line(limits.account_id, c.instrument_id), c.side);
+  if (open + c.qty <= (c.side == Side::BUY_ ? -held : held)) return false;
+  Int256 spare = collateral(s, limits.account_id, currency, c).spare(limits);
+  return !spare.negative() && spare < doubt;
 }
 
 }  // namespace lockstep

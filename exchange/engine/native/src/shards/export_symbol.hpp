@@ -1,6 +1,7 @@
 // R15.3: a symbol leaves the shard, in one step, into a run of records.
 #pragma once
 
+#include "shards/backing.hpp"
 #include "shards/parcel.hpp"
 
 namespace lockstep {
@@ -167,24 +168,16 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
       if (Order* o = s.orders.find(row.order_id); o->leaves_qty && o->instrument_id == l.id()) p.exits.push_back(row);
   p.used_ids = used_ids(s, l.id());
   if (s.rules_version >= kRules10) p.earlier_ids = earlier_ids(s, l, orders);
-  if (l.guard.valuation != ValuationChanged{l.id()}) p.valuations.push_back(l.guard.valuation);
+  if (l.supplied.mark.mark_price && s.rules_version >= kRules11)
+    p.valuations.push_back(pinned(l, l.supplied.mark.mark_price, false));
+  else if (l.guard.valuation != ValuationChanged{l.id()})
+    p.valuations.push_back(l.guard.valuation);
   if (l.has_margin_terms()) p.margins.push_back(l.margin);
   if (l.matching.rules != MatchingRules{l.id()}) p.matching.push_back(l.matching.rules);
   for (auto& a : s.accounts)
     if (auto most = a->position_limits.find(l.id()); most != a->position_limits.end())
       p.position_limits.push_back({a->row.account_id, l.id(), most->second});
   return p;
-}
-
-// What leaves a balance. It is negative where a margin loan goes with the position.
-inline Int256 backing(State& s, uint32_t account_id, const Worth& before, const Worth& after) {
-  const AccountLimits* limits = limits_of(s, account_id);
-  if (!limits || !limits->account_type) return {};
-  if (limits->account_type == AccountType::CASH_)
-    return max(min(before.reserved() + before.owed - after.reserved() - after.owed, before.cash), Int256());
-  Int256 rated = before.worst - before.own.worst - (after.worst - after.own.worst);
-  Int256 margin = share(rated, margin_bp(*limits, kInitial)) + before.own.initial - after.own.initial;
-  return margin + before.fees - after.fees - (before.equity - after.equity);
 }
 
 // Takes out a holding, and the funds that it and the canceled orders needed.
@@ -202,7 +195,7 @@ inline Int256 backing(State& s, uint32_t account_id, const Worth& before, const 
     if (row.qty) out.emit(PositionAdjusted{id, l.id(), -row.qty, l.mark(), {}, kShardOperator, c.reason});
   }
   Int256* amounts[] = {&row.cash, &row.base};
-  for (size_t at = 0; at < before.size(); ++at) *amounts[at] = backing(s, id, before[at], appraise(s, id, assets[at]));
+  for (size_t at = 0; at < before.size(); ++at) *amounts[at] = backing(s, id, assets[at], before[at], row.qty >= 0);
   if (takes_base) row.base = max(row.base, s.balance(id, l.base_id) - s.withdrawal_hold(id, l.base_id));
   for (size_t at : {0, 1})
     if (*amounts[at]) book_cash(s, out, id, assets[at], -*amounts[at], {kShardOperator, c.reason});

@@ -3,7 +3,9 @@
 
 #include <unordered_set>
 
+#include "control/halts.hpp"
 #include "orders/id_reuse.hpp"
+#include "orders/missed_cancels.hpp"
 #include "shards/parcel.hpp"
 
 namespace lockstep {
@@ -35,6 +37,7 @@ inline Listing* listing_named(State& s, std::string_view symbol) {
   if (Verdict v = judge_write(s, c.write); v.reason) return v;
   Delivery d(s, c);
   if (!d.is_whole) return refuse(R::INVALID_FIELD_, "parcel");
+  if ((c.halts | c.resumes) & ~(HaltScope::MARKET_ | HaltScope::ASSET_CLASS_)) return refuse(R::INVALID_FIELD_, "halts");
   Listing* l = listing_named(s, d.parcel.head[0].instrument.symbol);
   if (l && !l->is_moved()) return refuse(R::SYMBOL_EXISTS_, l->symbol);
   for (const MovedAccount& row : d.parcel.accounts)
@@ -64,7 +67,9 @@ class Import {
     for (const MovedOrder& row : p.orders) take_order(row);
     take_places();
     take_used_ids();
+    if (c.cancels && l.phase == Phase::HALTED_) cancel_all(s, out, std::exchange(orders, {}), CancelReason::CANCEL_ON_TRADING_HALT_);
     catch_up();
+    if (head.holds & c.resumes && may_reopen(l)) reopen(s, out, l, {c.operator_, c.reason});
   }
 
  private:
@@ -126,12 +131,10 @@ class Import {
   }
   void take_session() {
     SessionState& t = l.session;
-    uint8_t phase = head.phase, halted_from = head.halted_from;
-    t.holds = head.holds;
-    if (all_others([](Listing* x) { return x->session.holds & HaltScope::MARKET_; })) {
-      t.holds |= HaltScope::MARKET_;
-      if (is_open_phase(phase)) halted_from = std::exchange(phase, Phase::HALTED_);
-    }
+    uint8_t phase = head.phase, halted_from = head.halted_from, halts = c.halts;
+    if (all_others([](Listing* x) { return x->session.holds & HaltScope::MARKET_; })) halts |= HaltScope::MARKET_;
+    t.holds = static_cast<uint8_t>((head.holds & ~c.resumes) | halts);
+    if (halts && is_open_phase(phase)) halted_from = std::exchange(phase, Phase::HALTED_);
     if (phase != Phase::CLOSED_) move(s, out, l, phase, {c.operator_, c.reason});
     t.halted_from = halted_from;
     t.levels_tripped = head.levels_tripped;
@@ -265,6 +268,8 @@ class Import {
       if (is_killed(s, Scope{KillScope::MARKET_, 0}, Scope{KillScope::INSTRUMENT_, l.id()},
                     Scope{KillScope::MEMBER_, o->member_id}, Scope{KillScope::ACCOUNT_, o->account_id}))
         cancel(s, out, o, CancelReason::KILL_SWITCH_, "");
+      else if (int reason = missed_cancel(s, o, head.exported_ns))
+        cancel(s, out, o, reason);
       else if (o->time_in_force == TimeInForce::GTD_ && o->extras().expire_ts_ns <= s.now_ns())
         expire(s, out, o, CancelReason::GOOD_TILL_DATE_);
     bool is_new_day = s.window.day_start_ns > head.exported_ns;

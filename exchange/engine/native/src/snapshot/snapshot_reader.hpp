@@ -185,12 +185,15 @@ class SnapshotReader {
       section<PairRow>([&](const PairRow& r) { s.earlier_ids.add(&order(r.key), r.value); });
       section<PairRow>([&](const PairRow& r) { s.retired.former_keys_before = r.value; });
     }
-    if (s.rules_version >= kRules11)
+    if (s.rules_version >= kRules11) {
+      section<ExercisedRow>([&](const ExercisedRow& r) { s.liquidated[{r.account_id, r.instrument_id}] = r.trade_id; });
+      section<MassCancelRow>([&](const MassCancelRow& r) { s.mass_cancels[{r.member_id, r.account_id, r.side, r.quotes_only, r.reason}] = r.ts_ns; });
       section<PriceGuard>([&](const PriceGuard& r) {
         if (!r.scenarios.empty() && r.scenarios.size() != std::size(kScenarioFifths)) throw BadSnapshot("an option has invalid scenarios");
         listing(r.valuation.instrument_id).guard = r;
         s.stale_count += r.valuation.is_stale;
       });
+    }
     s.link_options();
     s.halts_touched.clear();
     index_open_orders();

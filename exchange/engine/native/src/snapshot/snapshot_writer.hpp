@@ -90,6 +90,12 @@ class SnapshotWriter {
     }
     if (s_.rules_version >= kRules11) {
       begin();
+      for (auto& [key, trade_id] : s_.liquidated) row(ExercisedRow{key.first, key.second, trade_id});
+      end();
+      begin();
+      for (auto& [key, ts_ns] : s_.mass_cancels) row(MassCancelRow{get<0>(key), get<1>(key), get<2>(key), get<3>(key), get<4>(key), ts_ns});
+      end();
+      begin();
       for (auto& l : s_.listings)
         if (l->guard != PriceGuard{{l->id()}}) row(l->guard);
       end();

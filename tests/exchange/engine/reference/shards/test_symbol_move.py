@@ -128,9 +128,46 @@ def test_cash_and_margin_accounts_take_what_they_need(shards):
     source.send(buy(2, "loan", 80, 1_000), sell(3, "s", 80, 1_000), buy(1, "bid", 20, 900))
     move(source, target)
     assert [shard.cash(1) // UNIT for shard in shards] == [32_000, 18_000]
-    assert [shard.cash(2) // UNIT for shard in shards] == [10_000, -40_000]
+    assert [shard.cash(2) // UNIT for shard in shards] == [0, -30_000]
     assert "MarginCall" not in source.wait(2 * 10**9) + target.wait(2 * 10**9)
     assert "TRADE_FINAL" in source.told(BustTrade(1, "x", "op", "why"))[0]
+
+
+@pytest.mark.parametrize(
+    ("deposit", "balances"),
+    [(80_000, [20_000, 0]), (60_000, [15_000, -15_000]), (10**6, [940_000, 0])],
+)
+def test_spare_margin_is_shared_in_proportion_up_to_the_loan(shards, deposit, balances):
+    source, target = shards
+    source.send(c.CreateInstrument(replace(ABC, symbol="DEF"), "i", "op"), c.OpenSession(2, "o", "op"))
+    for shard in shards:
+        shard.send(SetAccountLimits(AccountLimits(2, 2), shard.request_id(), "op"))
+    source.send(AdjustCash(2, 1, deposit * UNIT, "d", "op", "USD", "why"))
+    source.send(buy(2, "moves", 60, 1_000), sell(3, "s", 60, 1_000))
+    source.send(buy(2, "stays", 20, 1_000, instrument_id=2))
+    move(source, target)
+    assert [shard.cash(2) // UNIT for shard in shards] == balances
+
+
+@pytest.mark.parametrize(
+    ("command", "wait_s", "ended"),
+    [
+        (c.MassCancel(1, 0, 0, 0, "x"), 0, ["bid", "ask"]),
+        (c.MassCancel(1, 1, 0, 2, "x"), 4, ["ask"]),
+        (c.OperatorCancel(0, 0, 0, 1, "x", "op", "why"), 0, ["bid", "other"]),
+        (c.MassCancel(1, 0, 1, 0, "x"), 0, []),
+        (c.MassCancel(1, 0, 0, 0, "x"), 6, []),
+    ],
+)
+def test_a_mass_cancel_that_overtakes_a_move_ends_the_older_orders(shards, command, wait_s, ended):
+    source, target = shards
+    source.send(buy(1, "bid", 10, 990), sell(1, "ask", 10, 1_010), buy(2, "other", 10, 990))
+    target.wait(10**8)
+    target.send(command)
+    target.restart()
+    source.wait(2 * 10**8 + wait_s * 10**9)
+    source.send(buy(1, "later", 10, 990))
+    assert [x.split()[1] for x in move(source, target) if x.startswith("canceled")] == ended
 
 
 def test_what_cannot_move_is_named_and_nothing_changes(shards):

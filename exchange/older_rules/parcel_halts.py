@@ -1,4 +1,4 @@
-"""R15.4: put the halts that a symbol missed between shards into its parcel.
+"""Before rules version 11 an import takes no halts, so they are written into its parcel.
 
 The engine keeps a halt only on the instruments that it had then. A Halt after the import would not
 do: a wide one also stops what was resumed singly, and a narrow one outlasts the market's resume.
@@ -14,16 +14,13 @@ from itertools import takewhile
 import xxhash
 
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
-from exchange.engine.reference.shards.parcel import PARCEL_LAYOUTS, MovedSymbol
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.enums import HaltScope, InstrumentStatus, Phase
-from exchange.model.layout import CodecError
-from exchange.model.store.namespaces import CONTROLS, PARCELS, SELF
+from exchange.model.enums import Phase
+from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.store.shard_transfer import ImportSymbol
-from exchange.model.store.shards import HALTED_KEY, HALTS, Control
+from exchange.rpc.translate.missed_halts import BEFORE_HEAD, parcel_head, with_missed_halts
 
-_BEFORE_HEAD = struct.Struct("<QH")
 _HEAD_START = struct.Struct("<QBBB")
 """exported_ns, phase, halted_from, holds. Decoding a whole book would block the event loop."""
 _DIGEST_BYTES = 16
@@ -36,16 +33,13 @@ def halting_writes(
     prefix = command.parcel + "/"
     later = directory.records.items(PARCELS, prefix)
     parts = {key: x.value for key, x in takewhile(lambda row: row[0].startswith(prefix), later)}
-    data, at = bytearray().join(parts.values()), _BEFORE_HEAD.size
+    data, at = bytearray().join(parts.values()), BEFORE_HEAD.size
     body = memoryview(data)[:-_DIGEST_BYTES]
     if xxhash.xxh3_128_digest(body) != data[-_DIGEST_BYTES:]:
         return []
-    try:
-        row = bytes(body[at : at + _BEFORE_HEAD.unpack_from(body)[1]])
-        head = PARCEL_LAYOUTS[0].decode(row, 0, len(row))
-    except (struct.error, CodecError):
+    if (head := parcel_head(directory, command)) is None:
         return []
-    holds = head.holds | _missed(directory, head, known_halts)
+    holds = head.holds | with_missed_halts(directory, command, known_halts).halts
     if holds == head.holds:
         return []
     is_open = head.phase in OPEN_PHASES
@@ -59,24 +53,3 @@ def halting_writes(
             by = secrets.token_hex(12), command.operator
             writes.append(PutRecord(ANY_VERSION, PARCELS, key, new, *by))
     return writes
-
-
-def _missed(directory: Directory, head: MovedSymbol, known_halts: Collection[str]) -> int:
-    """The HaltScope bits of the halts that stand here and never reached the symbol."""
-    records = directory.records
-    scopes = {
-        f"{HALTS}0": HaltScope.MARKET.value,
-        f"{HALTS}{head.instrument.asset_class}": HaltScope.ASSET_CLASS.value,
-    }
-    halted_ns, holds = records.decoded(SELF, HALTED_KEY, int) or 0, 0
-    is_empty = all(one.status != InstrumentStatus.ACTIVE for one in directory.instruments())
-    if halted_ns and (is_empty or halted_ns > head.exported_ns):
-        holds = HaltScope.MARKET.value
-    for key in sorted(scopes, key=lambda key: records.version(CONTROLS, key)):
-        if (control := records.decoded(CONTROLS, key, Control)) is None:
-            continue
-        if control.rpc == "HaltTrading" and control.request_id not in known_halts:
-            holds |= scopes[key]
-        elif control.rpc == "ResumeTrading" and control.ts_ns > halted_ns:
-            holds &= ~(scopes[key] | HaltScope.MARKET.value)  # R7.4: its own scope and wider ones
-    return holds

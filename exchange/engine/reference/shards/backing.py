@@ -1,0 +1,46 @@
+"""R15.3: the funds that go with a position and its orders to another shard."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.accounts.withdrawable import free_cash
+from exchange.engine.reference.risk.asset_rates import asset_links
+from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.requirements import share
+from exchange.engine.reference.risk.stale_positions import free_margin, in_root
+from exchange.engine.reference.risk.valuation import Worth, appraise
+from exchange.engine.reference.state import State
+from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
+from exchange.model.versions.rules_version import RULES_11
+
+
+def backing(state: State, account_id: int, asset: str, before: Worth, *, is_long: bool) -> int:
+    """What leaves a balance now that they are gone; negative where a margin loan goes with them.
+
+    Unless the position is short, no more goes than pays for it and its orders in full.
+    """
+    limits, after = state.risk.account_limits.get(account_id), appraise(state, account_id, asset)
+    if limits is None or not limits.account_type:
+        return 0
+    if limits.account_type == AccountType.CASH:
+        needed = before.reserved + before.owed - after.reserved - after.owed
+        return max(min(needed, before.cash), 0)
+    rated = before.worst - before.own.worst - (after.worst - after.own.worst)
+    margin = share(rated, limits.margins_bp()[0]) + before.own.initial - after.own.initial
+    needed = margin + before.fees - after.fees - (before.equity - after.equity)
+    if state.rules_version < RULES_11 or margin <= 0:
+        return needed
+    state.risk.add_cash(account_id, asset, -needed)
+    spare = _share_of_spare(state, limits, asset, margin)
+    state.risk.add_cash(account_id, asset, needed)
+    return needed + max(min(spare, before.worst - after.worst - margin) if is_long else spare, 0)
+
+
+def _share_of_spare(state: State, limits: AccountLimits, asset: str, margin: int) -> int:
+    """In proportion to initial margin, so that both shards are as far from a call as before."""
+    if asset in asset_links(state):
+        spare = free_cash(state, limits.account_id, asset)
+    else:
+        spare = free_margin(state, limits, asset)
+    moved = max(in_root(state, margin, asset), 1)
+    kept = max(collateral(state, limits.account_id, asset).initial(limits), 0)
+    return share(spare, moved * BASIS_POINTS // (moved + kept))
