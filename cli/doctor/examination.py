@@ -26,6 +26,7 @@ PROCESS_CHECKS = (
 MARKET_CHECKS = (
     market_checks.edition,
     market_checks.price_protection,
+    market_checks.margin_prices,
     market_checks.second_approver,
     market_checks.limits,
     market_checks.day_ends,

@@ -9,6 +9,7 @@ from decimal import Decimal
 from cli.doctor.process_checks import turned_off
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.funding_service_pb2 import ListFundingAssetsRequest
+from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.client import AsyncClient
 from exchange.model.venue.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
 from exchange.model.venue.findings import Finding, some_of
@@ -67,6 +68,23 @@ async def price_protection(client: AsyncClient) -> AsyncIterator[Finding]:
             "exctl band set SYMBOL --dynamic-bp 500, or give each a reference_price and "
             "static_band_bp in the venue file",
             serious=True,
+        )
+
+
+async def margin_prices(client: AsyncClient) -> AsyncIterator[Finding]:
+    """Where the venue lends, traders cannot walk the valuation price of a thin book."""
+    limited = (await client.risk_settings()).account_limits
+    lends = any(one.account_type == ACCOUNT_TYPE_MARGIN for one in limited)
+    if not lends or await client.rules_version() < RULES_11:
+        return
+    bare = {x.symbol for x in await _active(client) if not (x.static_band_bp and x.reference_price)}
+    bare -= {one.symbol for one in await client.perpetuals()}
+    if bare := bare - {x.symbol for x in await client.marks() if x.mark_price or x.index_price}:
+        yield Finding(
+            "margin-prices",
+            f"margin accounts are valued by this venue's own book alone in {some_of(bare)}",
+            "supply their marks with the consolidator, or: exctl instrument update SYMBOL "
+            "--static-band-bp 2000",
         )
 
 

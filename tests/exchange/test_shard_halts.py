@@ -11,6 +11,8 @@ from exchange.client.calls import symbol_move
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
 from exchange.model.store.namespaces import PARCELS
+from exchange.model.versions.rules_version import RULES_10, RULES_11
+from exchange.node.market.active_rules import ActiveRules
 from tests.shard_rig import sharded
 
 pytestmark = pytest.mark.slow
@@ -45,7 +47,11 @@ async def assert_halted_until_resume(rig, **scope):
         assert await shard.list_records(PARCELS) == []
 
 
-async def test_a_market_halt_reaches_a_large_book_on_an_empty_shard(tmp_path, in_transit):
+@pytest.mark.parametrize("rules", [RULES_10, RULES_11])
+async def test_a_market_halt_reaches_a_large_book_on_an_empty_shard(
+    tmp_path, in_transit, monkeypatch, rules
+):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: rules)
     async with sharded(tmp_path) as rig:
         await rig.admin.move_symbol("XYZ", "s1")
         async with rig.client("alice").order_session() as session:

@@ -222,3 +222,24 @@ async def test_fixed_fees_and_account_flags_come_back_as_they_were_set(ops, alic
     assert settings.account_limits[0].portfolio_margin
     assert (await trade(alice, bob, 10, "100")).reports[-1].commission == "1.03"
     assert "got -1" in await refusal(ops.set_fee_schedule(FeeSchedule(per_order="-1")))
+
+
+async def test_a_withheld_settlement_is_an_alarm_until_its_price_is_stated(ops, alice, bob):
+    await ops.create_instrument(
+        instrument("F", "future", currency="USD", mic="XLCK", tick_size="1", reference_price="100")
+    )
+    await ops.open_session()
+    await bob.submit_order("F", "sell", 1, "100")
+    await alice.submit_order("F", "buy", 1, "100")
+    await ops.set_marks([Mark(symbol="F", index_price="50")], 60 * S)
+    await ops.close_session()
+
+    async def is_withheld():
+        return "the settlement of F is withheld" in str(await ops.status())
+
+    async def is_paid():
+        return not await is_withheld()
+
+    await eventually(is_withheld)
+    await ops.update_instrument("F", reference_price="50")
+    await eventually(is_paid)

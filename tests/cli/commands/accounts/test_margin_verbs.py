@@ -42,6 +42,7 @@ top_order = true
 top_min_qty = 5
 lead_member = "lead"
 lead_bp = 4000
+protection_bp = 500
 [[runaway_limits]]
 member = "lead"
 account = "lead"

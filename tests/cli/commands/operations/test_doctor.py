@@ -78,3 +78,11 @@ async def test_a_service_that_was_stopped_in_good_order_is_missed(tmp_path):
         assert "audit" in problem
         assert "on s2" in problem
         assert "warning  services: these services do not run" in await exctl(v, "doctor", code=5)
+
+
+async def test_lending_against_the_own_book_alone_is_found(tmp_path):
+    async with venue(tmp_path) as v:
+        await exctl(v, "limits", "set", "bob", "bob", "--type", "margin")
+        await exctl(v, "marks", "set", "ABC", "--mark", "100", "--yes")
+        await exctl(v, "instrument", "update", "XYZ", "--static-band-bp", "2000")
+        assert "own book alone in BTC-USD\n" in await exctl(v, "doctor", code=5)

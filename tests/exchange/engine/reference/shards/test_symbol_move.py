@@ -139,7 +139,9 @@ def test_cash_and_margin_accounts_take_what_they_need(shards):
 )
 def test_spare_margin_is_shared_in_proportion_up_to_the_loan(shards, deposit, balances):
     source, target = shards
-    source.send(c.CreateInstrument(replace(ABC, symbol="DEF"), "i", "op"), c.OpenSession(2, "o", "op"))
+    source.send(
+        c.CreateInstrument(replace(ABC, symbol="DEF"), "i", "op"), c.OpenSession(2, "o", "op")
+    )
     for shard in shards:
         shard.send(SetAccountLimits(AccountLimits(2, 2), shard.request_id(), "op"))
     source.send(AdjustCash(2, 1, deposit * UNIT, "d", "op", "USD", "why"))
