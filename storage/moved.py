@@ -338,7 +338,7 @@ MOVED = {
         "exchange.services.web.trading.account"
     ),
     "exchange.services.web.binance.endpoints:Millis": ".endpoints:Moment",
-    "exchange.services.web.binance.exit_limits": "exchange.services.web.trading.checks",
+    "exchange.services.web.binance.exit_limits": "exchange.older_rules.exit_limits",
     "exchange.services.web.binance.list_placement": "exchange.services.web.trading.lists",
     "exchange.services.web.binance.market_data:Depth depth": "exchange.services.web.binance.depth",
     "exchange.services.web.binance.market_data:Klines klines": ".klines",
@@ -384,6 +384,13 @@ MOVED = {
     "exchange.services.web.routes.accounts:FillFilter FillPage list_fills": ".order_history",
     "exchange.services.web.routes.identity:install": "exchange.services.web.routes.callbacks",
     "exchange.services.web.streaming.protocol": "exchange.services.web.websocket",
+    "exchange.services.web.trading.lists:ABANDONED_S BY_REQUEST NAMESPACE Plan RATE_WAITS_S": (
+        "exchange.older_rules.order_lists"
+    ),
+    "exchange.services.web.trading.lists:RECHECK_S finish_abandoned": (
+        "exchange.older_rules.order_lists"
+    ),
+    "exchange.services.web.trading.lists:place_list": ".list_entry",
     "exchange.services.web.trading.lists:place_former_oco place_oco place_oto place_otoco": (
         "exchange.services.web.binance.order_lists"
     ),

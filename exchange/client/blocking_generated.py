@@ -161,6 +161,7 @@ class BlockingCalls(LoopDriven):
     statistics = blocking(AsyncClient.statistics)
     status = blocking(AsyncClient.status)
     submit_order = blocking(AsyncClient.submit_order)
+    submit_order_list = blocking(AsyncClient.submit_order_list)
     test_dr = blocking(AsyncClient.test_dr)
     trade_history = blocking(AsyncClient.trade_history)
     trades = streaming(AsyncClient.trades)

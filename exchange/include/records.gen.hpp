@@ -189,9 +189,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, INVALID_ORDER_LIST_ = 360, ORDER_LIST_REJECTED_ = 361, ORD_TYPE_NOT_CHANGEABLE_ = 362, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 360 || v == 361 || v == 362 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -233,9 +233,9 @@ enum : int { REFERENCE_ = 1, MARKET_ = 2, SUPPLIED_ = 3, INDEX_ = 4, LAPSED_ = 5
 constexpr bool is_PriceSource(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, APPLY_EX_DATE_ = 105, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, EXPORT_SYMBOL_ = 112, IMPORT_SYMBOL_ = 113, SET_MARGIN_TERMS_ = 120, SET_MARKS_ = 121, SET_OBLIGATIONS_ = 122, EXERCISE_OPTION_ = 123, SET_MATCHING_RULES_ = 124, SET_IPO_ = 125, SET_RUNAWAY_LIMITS_ = 126, START_HISTORY_ = 127, SET_PERPETUAL_ = 128, SET_LEVERAGE_ = 129, MOVE_MARGIN_ = 130, SET_PRICE_PROTECTION_ = 140, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, APPLY_EX_DATE_ = 105, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, EXPORT_SYMBOL_ = 112, IMPORT_SYMBOL_ = 113, SET_MARGIN_TERMS_ = 120, SET_MARKS_ = 121, SET_OBLIGATIONS_ = 122, EXERCISE_OPTION_ = 123, SET_MATCHING_RULES_ = 124, SET_IPO_ = 125, SET_RUNAWAY_LIMITS_ = 126, START_HISTORY_ = 127, SET_PERPETUAL_ = 128, SET_LEVERAGE_ = 129, MOVE_MARGIN_ = 130, SET_PRICE_PROTECTION_ = 140, NEW_ORDER_LIST_ = 141, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 110 || v == 111 || v == 112 || v == 113 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 129 || v == 130 || v == 140 || v == 90 || v == 91 || v == 92 || v == 93; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 110 || v == 111 || v == 112 || v == 113 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 129 || v == 130 || v == 140 || v == 141 || v == 90 || v == 91 || v == 92 || v == 93; }
 
 namespace EventKind {
 enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, QUOTE_PROTECTION_CHANGED_ = 102, MARGIN_TERMS_CHANGED_ = 110, MARK_CHANGED_ = 111, OBLIGATION_CHANGED_ = 112, OPTION_EXERCISED_ = 113, LIQUIDATION_ORDERED_ = 114, MATCHING_RULES_CHANGED_ = 115, PRICE_BAND_CHANGED_ = 116, IPO_CHANGED_ = 117, RUNAWAY_LIMITS_CHANGED_ = 118, RUNAWAY_ALERT_ = 119, POSITION_LIMIT_ADJUSTED_ = 120, LAST_PRICE_ADJUSTED_ = 121, HISTORY_STARTED_ = 122, PERPETUAL_CHANGED_ = 123, LEVERAGE_CHANGED_ = 124, MARGIN_MOVED_ = 125, FUNDING_FIXED_ = 126, MARGIN_WARNING_ = 127, VALUATION_CHANGED_ = 128, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
@@ -582,17 +582,40 @@ struct ChangedTerms {
   int64_t peg_limit{};
   int64_t display_qty{};
   uint8_t price_scaled{};
-  [[gnu::always_inline]] bool is_extended() const { return price_scaled != uint8_t{}; }
+  [[gnu::always_inline]] bool is_extended() const { return price_scaled != uint8_t{} || is_extended2(); }
+  uint8_t ord_type{};
+  uint8_t time_in_force{};
+  uint64_t expire_ts_ns{};
+  [[gnu::always_inline]] bool is_extended2() const { return ord_type != uint8_t{} || time_in_force != uint8_t{} || expire_ts_ns != uint64_t{}; }
   bool operator==(const ChangedTerms&) const = default;
 };
 
+[[gnu::always_inline]] inline void put_extension2(Pen& out, const ChangedTerms& r) {
+  out.u8(r.ord_type);
+  out.u8(r.time_in_force);
+  out.u64(r.expire_ts_ns);
+}
+inline bool get_extension2(In& in, ChangedTerms& r) {
+  if (!in.need(10, "ChangedTerms")) return false;
+  r.ord_type = load<uint8_t>(in.at());
+  r.time_in_force = load<uint8_t>(in.at() + 1);
+  r.expire_ts_ns = load<uint64_t>(in.at() + 2);
+  in.skip(10);
+  return true;
+}
+
 [[gnu::always_inline]] inline void put_extension1(Pen& out, const ChangedTerms& r) {
   out.u8(r.price_scaled);
+  if (!r.is_extended2()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension2(out, r);
 }
 inline bool get_extension1(In& in, ChangedTerms& r) {
   if (!in.need(1, "ChangedTerms")) return false;
   r.price_scaled = load<uint8_t>(in.at());
   in.skip(1);
+  if (in.extension(kRules11)) [[unlikely]]
+    return get_extension2(in, r) && (r.is_extended2() || in.empty_extension("ChangedTerms"));
   return true;
 }
 
@@ -3328,6 +3351,47 @@ inline bool get(In& in, SetPriceProtection& r) {
   in.skip(9);
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  return true;
+}
+
+struct ListedOrder {
+  NewOrder order{};
+  OrderTerms terms{};
+  std::string_view end{};
+  bool operator==(const ListedOrder&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const ListedOrder& r) {
+  put(out, r.order);
+  put(out, r.terms);
+  out.str(r.end);
+}
+inline bool get(In& in, ListedOrder& r) {
+  if (!in.need(0, "ListedOrder")) return false;
+  if (!get(in, r.order)) return false;
+  if (!get(in, r.terms)) return false;
+  if (!in.str(r.end, 36, true, "end")) return false;
+  return true;
+}
+
+struct NewOrderList {
+  std::vector<ListedOrder> orders{};
+  bool operator==(const NewOrderList&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const NewOrderList& r) {
+  out.u16(static_cast<uint16_t>(r.orders.size()));
+  for (const auto& item : r.orders) put(out, item);
+}
+inline bool get(In& in, NewOrderList& r) {
+  if (!in.need(0, "NewOrderList")) return false;
+  {
+    int count = in.count("ListedOrder");
+    if (count < 0) return false;
+    r.orders.resize(static_cast<size_t>(count));
+    for (auto& each : r.orders)
+      if (!get(in, each)) return false;
+  }
   return true;
 }
 
@@ -8281,6 +8345,13 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       if (rules_version < 11) break;
       SetPriceProtection command;
       if (!get(in, command) || !in.at_end("SetPriceProtection")) return false;
+      visit(command);
+      return true;
+    }
+    case 141: {
+      if (rules_version < 11) break;
+      NewOrderList command;
+      if (!get(in, command) || !in.at_end("NewOrderList")) return false;
       visit(command);
       return true;
     }

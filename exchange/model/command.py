@@ -10,6 +10,7 @@ repeated over another session is the same command (RULEBOOK R10.1).
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import IntEnum
 
 import msgspec
@@ -110,6 +111,7 @@ class CommandKind(IntEnum):
     MOVE_MARGIN = 130
 
     SET_PRICE_PROTECTION = 140
+    NEW_ORDER_LIST = 141
 
     ACTIVATE_RULES = 90
     SET_ID_WINDOW = 91
@@ -199,6 +201,20 @@ class NewOrderWithTerms(msgspec.Struct, frozen=True, gc=False):
 
     order: NewOrder
     terms: OrderTerms
+
+
+class ListedOrder(msgspec.Struct, frozen=True, gc=False):
+    """An order of a list. `end` is empty; in the log, only a string may follow the terms."""
+
+    order: NewOrder
+    terms: OrderTerms
+    end: str = ""
+
+
+class NewOrderList(msgspec.Struct, frozen=True, gc=False):
+    """An OCO pair, or an entry with its exits: all are accepted, or none (R3.10)."""
+
+    orders: tuple[ListedOrder, ...]
 
 
 class ReplaceOrderWithTerms(msgspec.Struct, frozen=True, gc=False):
@@ -419,6 +435,7 @@ Command = (
     | ReplaceOrder
     | MassCancel
     | NewOrderWithTerms
+    | NewOrderList
     | ReplaceOrderWithTerms
     | SessionOpened
     | SessionClosed
@@ -473,3 +490,15 @@ def with_terms(order: NewOrder, terms: OrderTerms) -> NewOrder | NewOrderWithTer
         order = msgspec.structs.replace(order, flags=order.flags - more)
         terms = msgspec.structs.replace(terms, more_flags=terms.more_flags | more)
     return order if terms == NO_TERMS else NewOrderWithTerms(order, terms)
+
+
+def order_list(orders: Iterable[NewOrder | NewOrderWithTerms]) -> NewOrderList:
+    """The command that enters these orders together."""
+    return NewOrderList(
+        tuple(
+            ListedOrder(one, NO_TERMS)
+            if isinstance(one, NewOrder)
+            else ListedOrder(one.order, one.terms)
+            for one in orders
+        )
+    )

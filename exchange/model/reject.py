@@ -79,6 +79,9 @@ class RejectReason(IntEnum):
     ORDER_MISMATCH = 356
     AMBIGUOUS_CL_ORD_ID = 357
     STALE_PRICE = 358
+    INVALID_ORDER_LIST = 360
+    ORDER_LIST_REJECTED = 361
+    ORD_TYPE_NOT_CHANGEABLE = 362
 
     BELOW_MIN_ORDER_QTY = 401
     ABOVE_MAX_ORDER_QTY = 402
@@ -273,6 +276,11 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.INVALID_CASH_QTY: "cash_qty needs a lit DAY or IOC market order with order_qty 0 "
     "and no min_qty, in an instrument with positive prices",
     RejectReason.CASH_QTY_NOT_FILLABLE: "cash_qty does not pay for one lot that can trade now",
+    RejectReason.INVALID_ORDER_LIST: "a list is an OCO pair, or an entry and then its exits, with "
+    "different ids, one account and one symbol, and no quote",
+    RejectReason.ORDER_LIST_REJECTED: "another order of its list was rejected",
+    RejectReason.ORD_TYPE_NOT_CHANGEABLE: "an order that is not pegged can become LIMIT or MARKET, "
+    "and a waiting stop also another stop that does not trail; cancel and enter any other",
     RejectReason.INVALID_BRACKET: "an exit is a plain resting limit or stop with its entry's "
     "account and symbol and at most its quantity, on the other side, linked only to another exit",
     RejectReason.ORDER_SUSPENDED: "an exit cannot be replaced before its entry fills; cancel it",

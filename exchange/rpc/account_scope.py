@@ -50,6 +50,7 @@ class AccountScope:
             "checked": handler,
             "own_order": self._own_order,
             "order_command": partial(self._command, handler),
+            "order_list": partial(_order_list, handler),
             "executions": partial(_executions, handler),
             "ledger_entries": partial(_ledger_entries, handler),
         }
@@ -69,9 +70,7 @@ class AccountScope:
     async def _command(self, handler: Handler, request: Any, call: Call) -> Any:
         field = request.DESCRIPTOR.fields[0].name
         command, names = getattr(request, field), []
-        for name in ("id_scope", "source"):
-            if getattr(command, name, None):
-                raise invalid(name, "belongs to the member's sessions; leave it out")
+        _refuse_session_fields(command)
         if isinstance(command, pb.CancelOrder | pb.ReplaceOrder):
             if command.account or self._is_independent(call):
                 _pin(command, call)  # the engine then finds only this account's orders
@@ -95,6 +94,22 @@ class AccountScope:
         member = directory and directory.member_by_name(who.member)
         account = directory and member and directory.account_by_name(member.member_id, who.account)
         return bool(account and account.independent)
+
+
+def _refuse_session_fields(command: Any) -> None:
+    for name in ("id_scope", "source"):
+        if getattr(command, name, None):
+            raise invalid(name, "belongs to the member's sessions; leave it out")
+
+
+async def _order_list(handler: Handler, request: pb.SubmitOrderListRequest, call: Call) -> Any:
+    """The engine lets the orders of a list name only each other."""
+    for order in request.orders:
+        _refuse_session_fields(order)
+        _pin(order, call)
+    response = await handler(request, call)
+    _keep(response.reports, {"", call.principal.account})
+    return response
 
 
 def _pin(message: Any, call: Call) -> None:

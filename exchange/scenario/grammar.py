@@ -44,7 +44,9 @@ INSTRUMENT_KEYS = _set(
 )
 
 _NEW_KEYS = _set("type tif expire stp account").union(KEYS)
-_REPLACE_KEYS = _set("qty price new min_qty expire").union(k for k in KEYS if KEYS[k].replace)
+_REPLACE_KEYS = _set("qty price new min_qty expire type tif").union(
+    k for k in KEYS if KEYS[k].replace
+)
 _OPERATOR = _set("reason request_id")
 _LIMIT_KEYS = _set(
     "retail pdt type max_order_qty max_order_notional position_limit credit_limit collar"
@@ -79,7 +81,7 @@ COMMANDS: dict[str, Form] = {
         "new MEMBER CL_ORD_ID SYMBOL buy|sell QTY [@ PRICE | market] [key=value ...] [flags]",
         (5, 5),
         _NEW_KEYS,
-        _set("market").union(FLAG_WORDS),
+        _set("market more").union(FLAG_WORDS),
         priced=True,
     ),
     "replace": Form(

@@ -9,14 +9,18 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec import structs
+
 from exchange.model.command import (
     UNKNOWN_ID,
     CancelOrder,
     MassCancel,
     NewOrder,
+    NewOrderList,
     NewOrderWithTerms,
     ReplaceOrder,
     ReplaceOrderWithTerms,
+    order_list,
     with_terms,
 )
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
@@ -32,11 +36,11 @@ from exchange.scenario.statement import Words
 from exchange.scenario.terms import FLAG_WORDS, changed_terms, order_terms
 from exchange.scenario.venue import Venue
 
-_REPLACE_NOT_YET = ("min_qty", "expire")
+_REPLACE_NOT_YET = ("min_qty",)
 
 
 _PlainCommand = NewOrder | ReplaceOrder | CancelOrder | MassCancel
-_MemberCommand = _PlainCommand | NewOrderWithTerms | ReplaceOrderWithTerms
+_MemberCommand = _PlainCommand | NewOrderList | NewOrderWithTerms | ReplaceOrderWithTerms
 
 
 class _Sent(NamedTuple):
@@ -55,6 +59,7 @@ class OrderDesk:
         self._parties = parties
         self._sent: dict[tuple[str, str], _Sent] = {}
         self._last: _Sent | None = None
+        self.unsent: list[NewOrder | NewOrderWithTerms] = []  # of a list that is not complete
 
     def new(self, words: Words) -> list[Event]:
         """`new MEMBER CL_ORD_ID SYMBOL SIDE QTY [@ PRICE | market] ...`."""
@@ -67,7 +72,7 @@ class OrderDesk:
         flags = scale.order_flags
         for flag in words.flags:
             flags |= FLAG_WORDS.get(flag, 0)
-        expire_ts_ns = self._venue.now_ns + nanoseconds(keys["expire"]) if "expire" in keys else 0
+        expire_ts_ns = self._expiry(words)
         tif = keys.get("tif", "gtd" if expire_ts_ns else "day")
         decimals = instrument.qty_decimals if instrument else 0
         plain = NewOrder(
@@ -87,7 +92,11 @@ class OrderDesk:
         linked = self._names.current(member_id, keys["oco"]) if "oco" in keys else ""
         parent = self._names.current(member_id, keys["parent"]) if "parent" in keys else ""
         terms = order_terms(keys, decimals, scale, linked, parent)
-        return self._send(member, plain, with_terms(plain, terms))
+        self.unsent.append(with_terms(plain, terms))
+        if "more" in words.flags:
+            return []
+        orders, self.unsent = self.unsent, []
+        return self._send(member, plain, order_list(orders) if orders[1:] else orders[0])
 
     def replace(self, words: Words) -> list[Event]:
         """`replace MEMBER CL_ORD_ID [qty=] [price=] [new=] [stop=] [trail=] ...`."""
@@ -110,7 +119,13 @@ class OrderDesk:
             cl_ord_id=self._request_id(member_id, name, words),
             orig_cl_ord_id=orig,
         )
-        terms = changed_terms(keys, decimals, scale)
+        tif = keys.get("tif", "gtd" if "expire" in keys else "")
+        terms = structs.replace(
+            changed_terms(keys, decimals, scale),
+            ord_type=_ord_type(words) if "type" in keys else 0,
+            time_in_force=number_of(TimeInForce, tif, "time in force") if tif else 0,
+            expire_ts_ns=self._expiry(words),
+        )
         command = plain if terms == NOTHING_CHANGED else ReplaceOrderWithTerms(plain, terms)
         return self._send(member, plain, command)
 
@@ -165,6 +180,10 @@ class OrderDesk:
         self._last = _Sent(member, sending)
         self._sent.setdefault((member, plain.cl_ord_id), self._last)
         return self._venue.apply(sending, session_id)
+
+    def _expiry(self, words: Words) -> int:
+        given = words.keys.get("expire")
+        return 0 if given is None else self._venue.now_ns + nanoseconds(given)
 
     def _request_id(self, member_id: int, name: str, words: Words) -> str:
         """The cl_ord_id of a request about an order: `new=`, or a fresh one."""

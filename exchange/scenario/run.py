@@ -78,7 +78,7 @@ class _Run:
         parties = Parties(self._venue, names)
         self._renderer = Renderer(self._venue, names, parties)
         self._checks = StateChecks(self._venue, names, parties, self._renderer)
-        orders = OrderDesk(self._venue, names, parties)
+        self._orders = orders = OrderDesk(self._venue, names, parties)
         market = MarketDesk(self._venue, names)
         risk = RiskDesk(self._venue, names, parties)
         limits = LimitDesk(self._venue, names, parties)
@@ -144,6 +144,8 @@ class _Run:
             except StatementFault as fault:
                 raise located(fault, self._scenario.path, statement.line_no) from fault
         problems = [*self._venue.verify(), *audit(self._venue)]
+        if self._orders.unsent:
+            problems.append("the last order has `more`, so its list was never sent")
         if problems:
             end = len(self._scenario.lines)
             difference = Difference(

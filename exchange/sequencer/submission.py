@@ -10,7 +10,9 @@ from exchange.errors import ExchangeError
 from exchange.model.batches.batch import Outcome
 from exchange.model.command import CommandKind
 
-_LAST_ORDER_KIND = CommandKind.REPLACE_ORDER_WITH_TERMS.value
+_ORDER_KINDS = frozenset(
+    {*range(CommandKind.REPLACE_ORDER_WITH_TERMS + 1), CommandKind.NEW_ORDER_LIST.value}
+)
 
 
 class Submission(msgspec.Struct, frozen=True):
@@ -35,4 +37,4 @@ class Submission(msgspec.Struct, frozen=True):
     @property
     def is_order_entry(self) -> bool:
         """Whether it holds a member's orders, replaces or cancels."""
-        return bool((self.owner or self.parts) and self.body) and self.body[2] <= _LAST_ORDER_KIND
+        return bool((self.owner or self.parts) and self.body) and self.body[2] in _ORDER_KINDS

@@ -80,6 +80,12 @@ _TERMS = {
     "order_type": _word(OrdType),
     "expire_ns": _unsigned(63),
 }
+_REPLACE = {
+    **_CHANGEABLE,
+    "order_type": _word(OrdType),
+    "tif": lambda _, value, __: a.TIFS(value),
+    "expire_ns": _unsigned(63),
+}
 _MODEL_NAMES = {term.sim: term.name for term in TERMS}
 _INSTRUMENT: dict[str, Convert] = {
     "reference_price": _price,
@@ -154,7 +160,9 @@ def _implied_type(terms: Mapping[str, Any], *, has_price: bool) -> OrdType:
 
 def changed_terms(units: Units, given: Mapping[str, Any], current: OrderTerms) -> ChangedTerms:
     """The terms that a replace changes."""
-    terms = _converted(given, _CHANGEABLE, units)
+    terms = _converted(given, _REPLACE, units)
+    terms["ord_type"], terms["expire_ts_ns"] = terms.pop("order_type", 0), terms.pop("expire_ns", 0)
+    terms["time_in_force"] = terms.pop("tif", enums.TimeInForce.GTD if terms["expire_ts_ns"] else 0)
     other = "trail" if current.trail_unit == TrailUnit.BASIS_POINTS else "trail_bp"
     if other in terms:
         raise ValueError(f"{other}: a replace cannot switch between trail and trail_bp")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
@@ -15,6 +16,7 @@ from exchange.model.enums import Phase, Side
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import FIXED_FEE_DECIMALS, CashDirection, FeeSchedule
 from exchange.model.money.risk_command import AdjustCash, SetAccountLimits, SetFeeSchedule
+from exchange.model.orders.order_limits import LIST_SIZES
 from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED
 from exchange.scenario.venue import START_NS
 from exchange.sim import arguments as a
@@ -43,6 +45,9 @@ class ReplaceOptions(Changeable, total=False):
     """The keyword arguments of `Market.replace`."""
 
     cl_ord_id: str | None
+    order_type: str | int | None
+    tif: str | int | None
+    expire_ns: int | None
 
 
 class Market(RiskControls, Perpetuals):
@@ -94,6 +99,29 @@ class Market(RiskControls, Perpetuals):
         order = structs.replace(order, member_id=member_id, account_id=account_id)
         return self.apply(c.with_terms(order, extra))
 
+    def submit_list(
+        self, member: str, symbol: str, *orders: Mapping[str, Any], account: str = ""
+    ) -> Result:
+        """Enter an OCO pair, or an entry and its exits: all or none.
+
+        Each order is a dict of the arguments of `submit`, linked by `oco` and `parent`.
+        """
+        if len(orders) not in LIST_SIZES:
+            raise ValueError(f"orders: a list has 2 or 3, not {len(orders)}")
+        log, listed = self._log, []
+        listing, (member_id, account_id) = (
+            log.directory.listing(symbol),
+            log.ids_of(member, account),
+        )
+        for number, given in enumerate(orders):
+            terms = {"tif": "day", "cl_ord_id": log.next_id(number), **given}
+            names = ("side", "qty", "price", "tif", "flags", "cl_ord_id")
+            basics = tuple(terms.pop(name, None) for name in names)
+            order, extra = commands.new_order(listing, basics, terms)
+            order = structs.replace(order, member_id=member_id, account_id=account_id)
+            listed.append(c.with_terms(order, extra))
+        return self.apply(c.order_list(listed))
+
     def cancel(self, member: str, order: int | str) -> Result:
         """Cancel an order, given by order id or client order id."""
         result = self._log.cancel(member, order)
@@ -111,7 +139,7 @@ class Market(RiskControls, Perpetuals):
         price: a.Number | None = None,
         **terms: Unpack[ReplaceOptions],
     ) -> Result:
-        """Change an order's total quantity, price or terms. It keeps its order id."""
+        """Change an order's total quantity, price, type, time in force or terms, but not its id."""
         result = None if terms else self._log.replace(member, order, qty, price)
         if result is not None:
             return result

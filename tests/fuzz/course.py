@@ -41,6 +41,7 @@ from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
 from tests.fuzz.identities import Identities
 from tests.fuzz.margin_market import MarginMarket
+from tests.fuzz.order_lists import OrderLists
 from tests.fuzz.perpetual_market import PerpetualMarket
 from tests.fuzz.steps import Check, Entry, Step
 from tests.fuzz.twins import Difference, MakeEngine, Twins
@@ -230,6 +231,7 @@ def run_course(
     kind = AssetCourse if seed % 4 >= 2 else UpgradeCourse if seed % 8 >= 4 else Course
     kind = PerpetualCourse if seed % 13 >= 10 else MarginCourse if seed % 7 >= 5 else kind
     course = kind(seed, twins)
+    lists = OrderLists(seed) if seed % 17 >= 9 else None
     steps: list[Step] = []
     sent = 0
 
@@ -245,6 +247,8 @@ def run_course(
         checks = [commands // 2, commands]
         while checks:
             entry = course.entry()
+            if lists:
+                entry = entry._replace(records=lists.vary(entry.records, twins.native))
             take(entry)
             sent += len(entry.records)
             if sent >= checks[0]:

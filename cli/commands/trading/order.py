@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
@@ -146,6 +147,53 @@ def submit(
     _tell(app, *app.run(work, member=member))
 
 
+@order.command("submit-list", cls=Verb)
+@click.argument("symbol")
+@click.argument("orders", nargs=-1, required=True)
+@member_option
+@click.option("--account", default="", help="Account; the member's first if none is given.")
+@with_app
+def submit_list(
+    app: App, symbol: str, orders: tuple[str, ...], member: str | None, account: str
+) -> None:
+    """Submit an OCO pair, or an entry and its exits: all are accepted, or none.
+
+    Each of the two or three ORDERS is what follows the symbol in `order submit`, in quotes. A
+    retry is safe if each has a --cl-ord-id.
+
+    \b
+    Examples:
+      exctl order submit-list --member alice ABC "buy 10 99 --cl-ord-id e" "sell 10 105 --parent e"
+      exctl order submit-list --member alice ABC "buy 10 98 --cl-ord-id o" "sell 10 106 --oco o"
+    """
+    parsed = [_listed_order(symbol, text) for text in orders]
+
+    async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
+        listed = [await client.prepare_order(account=account, **one) for one in parsed]
+        outcome = await client.submit_order_list(listed)
+        await _explain(app, client, outcome, member)
+        return await _scales(app, client, outcome.reports), outcome
+
+    _tell(app, *app.run(work, member=member))
+
+
+def _listed_order(symbol: str, text: str) -> dict[str, Any]:
+    """The arguments of `prepare_order`."""
+    own = [
+        x for x in submit.params if x.expose_value and x.name not in {"member", "account", "route"}
+    ]
+    try:
+        given = click.Command("", params=own).make_context("", [symbol, *shlex.split(text)]).params
+    except (click.UsageError, ValueError) as error:
+        raise click.UsageError(f"order {text!r}: {error}") from None
+    plain = {key: given[key] for key in ("symbol", "side", "qty", "price", "cl_ord_id", "tif")}
+    return (
+        plain
+        | instructions_of(given)
+        | {"terms": terms_of(given), "expire_ns": given["expire_ns"] or 0}
+    )
+
+
 owner_option = click.option(
     "--account", default="", help="The order's account, if several use its client order id."
 )
@@ -213,13 +261,16 @@ def replace(
       exctl order replace --member alice a1 --qty 5
       exctl order replace --member alice a1 --price 100.10 --cl-ord-id a2
       exctl order replace --member alice s1 --stop 96.00
+      exctl order replace --member alice a1 --tif GTD --expire +1h
+      exctl order replace --member alice s1 --type market
     """
     from exchange.client import NotFoundError
 
     _named(orig_cl_ord_id, order_id)
     terms = terms_of(changed)
-    if qty is None and price is None and terms is None:
-        raise click.UsageError("give --qty, --price or terms to change")
+    conversion = {key: changed[key] for key in ("ord_type", "tif", "expire_ns") if changed[key]}
+    if qty is None and price is None and terms is None and not conversion:
+        raise click.UsageError("give --qty, --price or terms to change, such as --type or --tif")
 
     async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
         with suppress(NotFoundError):  # the exchange rejects an unknown order with a report
@@ -233,6 +284,7 @@ def replace(
             account=account,
             cl_ord_id=cl_ord_id,
             terms=terms,
+            **conversion,
         )
         await _explain(app, client, outcome, member)
         return await _scales(app, client, outcome.reports), outcome
@@ -379,7 +431,7 @@ async def _explain(
 
     if not outcome.is_rejected or outcome.poss_dup:
         return
-    report = outcome.reports[-1]
+    report = outcome.reports[0]
     reason = enum_name(report, "reject_reason").upper()
     typed = {**click.get_current_context().params, "caller": member or app.connection.member}
     hint = await name_hint(app.connection, reason, typed)

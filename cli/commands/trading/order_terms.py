@@ -11,6 +11,7 @@ import click
 
 from cli.framework.params import NUMBER, Whole
 from cli.framework.scales import Scale
+from cli.framework.times import MOMENT
 from exchange.model.enums import OrderFlag, OrdType, StpMode, TrailUnit
 from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, Unit
 
@@ -40,6 +41,11 @@ def _term_option(term: Term) -> Decorated:
 
 _FLAGS = [flag for flag in FLAGS if flag.summary]
 _CHANGEABLE = [_term_option(term) for term in NAMED_TERMS if term.replace]
+_CONVERSIONS = (
+    click.option("--type", "ord_type", type=_choice(OrdType), help="New order type."),
+    click.option("--tif", help="New time in force, as in `order submit`."),
+    click.option("--expire", "expire_ns", type=MOMENT, help="New expiry of a GTD order."),
+)
 _OF_NEW_ORDERS = (
     click.option(
         "--type",
@@ -79,7 +85,7 @@ def new_order_options(command: Decorated) -> Decorated:
 
 def changed_terms_options(command: Decorated) -> Decorated:
     """Add the options of the terms that a replace changes."""
-    for option in reversed(_CHANGEABLE):
+    for option in reversed((*_CONVERSIONS, *_CHANGEABLE)):
         command = option(command)
     return command
 

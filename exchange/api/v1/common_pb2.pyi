@@ -281,6 +281,9 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_ORDER_MISMATCH: _ClassVar[RejectReason]
     REJECT_REASON_AMBIGUOUS_CL_ORD_ID: _ClassVar[RejectReason]
     REJECT_REASON_STALE_PRICE: _ClassVar[RejectReason]
+    REJECT_REASON_INVALID_ORDER_LIST: _ClassVar[RejectReason]
+    REJECT_REASON_ORDER_LIST_REJECTED: _ClassVar[RejectReason]
+    REJECT_REASON_ORD_TYPE_NOT_CHANGEABLE: _ClassVar[RejectReason]
     REJECT_REASON_BELOW_MIN_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: _ClassVar[RejectReason]
@@ -596,6 +599,9 @@ REJECT_REASON_NO_INDEX_PRICE: RejectReason
 REJECT_REASON_ORDER_MISMATCH: RejectReason
 REJECT_REASON_AMBIGUOUS_CL_ORD_ID: RejectReason
 REJECT_REASON_STALE_PRICE: RejectReason
+REJECT_REASON_INVALID_ORDER_LIST: RejectReason
+REJECT_REASON_ORDER_LIST_REJECTED: RejectReason
+REJECT_REASON_ORD_TYPE_NOT_CHANGEABLE: RejectReason
 REJECT_REASON_BELOW_MIN_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: RejectReason
@@ -831,20 +837,26 @@ class OrderTerms(_message.Message):
     def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ..., more_flags: _Optional[int] = ..., activation_price: _Optional[int] = ..., trigger_protect_bp: _Optional[int] = ...) -> None: ...
 
 class ChangedTerms(_message.Message):
-    __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty", "price_scaled")
+    __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty", "price_scaled", "ord_type", "time_in_force", "expire_ts_ns")
     STOP_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRAIL_FIELD_NUMBER: _ClassVar[int]
     PEG_OFFSET_FIELD_NUMBER: _ClassVar[int]
     PEG_LIMIT_FIELD_NUMBER: _ClassVar[int]
     DISPLAY_QTY_FIELD_NUMBER: _ClassVar[int]
     PRICE_SCALED_FIELD_NUMBER: _ClassVar[int]
+    ORD_TYPE_FIELD_NUMBER: _ClassVar[int]
+    TIME_IN_FORCE_FIELD_NUMBER: _ClassVar[int]
+    EXPIRE_TS_NS_FIELD_NUMBER: _ClassVar[int]
     stop_price: int
     trail: int
     peg_offset: int
     peg_limit: int
     display_qty: int
     price_scaled: bool
-    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., price_scaled: _Optional[bool] = ...) -> None: ...
+    ord_type: OrdType
+    time_in_force: TimeInForce
+    expire_ts_ns: int
+    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., price_scaled: _Optional[bool] = ..., ord_type: _Optional[_Union[OrdType, str]] = ..., time_in_force: _Optional[_Union[TimeInForce, str]] = ..., expire_ts_ns: _Optional[int] = ...) -> None: ...
 
 class Order(_message.Message):
     __slots__ = ("order_id", "cl_ord_id", "symbol", "account", "member", "session_id", "side", "ord_type", "time_in_force", "stp_mode", "flags", "ord_status", "order_qty", "cum_qty", "leaves_qty", "price", "cum_notional", "avg_px", "expire_time", "entry_time", "transact_time", "reject_reason", "terms", "is_waiting", "book", "first_order_id", "id_scope", "source", "tags", "former_terms")

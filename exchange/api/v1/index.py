@@ -285,6 +285,7 @@ SERVICE_OF = {
     'StreamSnapshot': 'ClusterService',
     'SubmitDepositoryMessage': 'ClearingService',
     'SubmitOrder': 'OrderService',
+    'SubmitOrderList': 'OrderService',
     'SubmitParent': 'AlgoService',
     'SubmitProfile': 'KycService',
     'SubscribeAccessEvents': 'EventService',

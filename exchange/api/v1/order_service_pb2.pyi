@@ -567,6 +567,22 @@ class QuoteEntry(_message.Message):
     flags: int
     def __init__(self, symbol: _Optional[str] = ..., bid_size: _Optional[int] = ..., bid_px: _Optional[int] = ..., offer_size: _Optional[int] = ..., offer_px: _Optional[int] = ..., flags: _Optional[int] = ...) -> None: ...
 
+class SubmitOrderListRequest(_message.Message):
+    __slots__ = ("orders",)
+    ORDERS_FIELD_NUMBER: _ClassVar[int]
+    orders: _containers.RepeatedCompositeFieldContainer[NewOrder]
+    def __init__(self, orders: _Optional[_Iterable[_Union[NewOrder, _Mapping]]] = ...) -> None: ...
+
+class SubmitOrderListResponse(_message.Message):
+    __slots__ = ("header", "reports", "omitted_count")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    REPORTS_FIELD_NUMBER: _ClassVar[int]
+    OMITTED_COUNT_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    reports: _containers.RepeatedCompositeFieldContainer[ExecutionReport]
+    omitted_count: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[ExecutionReport, _Mapping]]] = ..., omitted_count: _Optional[int] = ...) -> None: ...
+
 class MassQuoteRequest(_message.Message):
     __slots__ = ("quote_id", "account", "entries", "id_scope", "source")
     QUOTE_ID_FIELD_NUMBER: _ClassVar[int]

@@ -44,6 +44,11 @@ class OrderServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderResponse.FromString,
                 _registered_method=True)
+        self.SubmitOrderList = channel.unary_unary(
+                '/exchange.api.v1.OrderService/SubmitOrderList',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListResponse.FromString,
+                _registered_method=True)
         self.CancelOrder = channel.unary_unary(
                 '/exchange.api.v1.OrderService/CancelOrder',
                 request_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.CancelOrderRequest.SerializeToString,
@@ -116,6 +121,14 @@ class OrderServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SubmitOrderList(self, request, context):
+        """Enters an OCO pair, or an entry with its exits: all are accepted, or none (R3.10).
+        Needs rules version 11.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def CancelOrder(self, request, context):
         """Cancels one order.
         """
@@ -124,7 +137,7 @@ class OrderServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ReplaceOrder(self, request, context):
-        """Changes the quantity, price or terms of one order.
+        """Changes the quantity, price, type, time in force or terms of one order.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -201,6 +214,11 @@ def add_OrderServiceServicer_to_server(servicer, server):
                     servicer.SubmitOrder,
                     request_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderResponse.SerializeToString,
+            ),
+            'SubmitOrderList': grpc.unary_unary_rpc_method_handler(
+                    servicer.SubmitOrderList,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListResponse.SerializeToString,
             ),
             'CancelOrder': grpc.unary_unary_rpc_method_handler(
                     servicer.CancelOrder,
@@ -290,6 +308,33 @@ class OrderService:
             '/exchange.api.v1.OrderService/SubmitOrder',
             exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SubmitOrderList(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderService/SubmitOrderList',
+            exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__service__pb2.SubmitOrderListResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -40,10 +40,14 @@ class OrderServiceStub:
     def __new__(cls, channel: _aio.Channel) -> OrderServiceAsyncStub: ...
     SubmitOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.SubmitOrderRequest, _order_service_pb2.SubmitOrderResponse]
     """Enters one order; answers once it is durable and applied."""
+    SubmitOrderList: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.SubmitOrderListRequest, _order_service_pb2.SubmitOrderListResponse]
+    """Enters an OCO pair, or an entry with its exits: all are accepted, or none (R3.10).
+    Needs rules version 11.
+    """
     CancelOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.CancelOrderRequest, _order_service_pb2.CancelOrderResponse]
     """Cancels one order."""
     ReplaceOrder: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.ReplaceOrderRequest, _order_service_pb2.ReplaceOrderResponse]
-    """Changes the quantity, price or terms of one order."""
+    """Changes the quantity, price, type, time in force or terms of one order."""
     MassCancelOrders: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]
     """Cancels all own open orders that pass the filters."""
     MassQuote: _grpc.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]
@@ -77,10 +81,14 @@ class OrderServiceAsyncStub(OrderServiceStub):
     def __init__(self, channel: _aio.Channel) -> None: ...
     SubmitOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.SubmitOrderRequest, _order_service_pb2.SubmitOrderResponse]  # type: ignore[assignment]
     """Enters one order; answers once it is durable and applied."""
+    SubmitOrderList: _aio.UnaryUnaryMultiCallable[_order_service_pb2.SubmitOrderListRequest, _order_service_pb2.SubmitOrderListResponse]  # type: ignore[assignment]
+    """Enters an OCO pair, or an entry with its exits: all are accepted, or none (R3.10).
+    Needs rules version 11.
+    """
     CancelOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.CancelOrderRequest, _order_service_pb2.CancelOrderResponse]  # type: ignore[assignment]
     """Cancels one order."""
     ReplaceOrder: _aio.UnaryUnaryMultiCallable[_order_service_pb2.ReplaceOrderRequest, _order_service_pb2.ReplaceOrderResponse]  # type: ignore[assignment]
-    """Changes the quantity, price or terms of one order."""
+    """Changes the quantity, price, type, time in force or terms of one order."""
     MassCancelOrders: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassCancelOrdersRequest, _order_service_pb2.MassCancelOrdersResponse]  # type: ignore[assignment]
     """Cancels all own open orders that pass the filters."""
     MassQuote: _aio.UnaryUnaryMultiCallable[_order_service_pb2.MassQuoteRequest, _order_service_pb2.MassQuoteResponse]  # type: ignore[assignment]
@@ -119,6 +127,16 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
         """Enters one order; answers once it is durable and applied."""
 
     @_abc_1.abstractmethod
+    def SubmitOrderList(
+        self,
+        request: _order_service_pb2.SubmitOrderListRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_service_pb2.SubmitOrderListResponse, _abc.Awaitable[_order_service_pb2.SubmitOrderListResponse]]:
+        """Enters an OCO pair, or an entry with its exits: all are accepted, or none (R3.10).
+        Needs rules version 11.
+        """
+
+    @_abc_1.abstractmethod
     def CancelOrder(
         self,
         request: _order_service_pb2.CancelOrderRequest,
@@ -132,7 +150,7 @@ class OrderServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _order_service_pb2.ReplaceOrderRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_order_service_pb2.ReplaceOrderResponse, _abc.Awaitable[_order_service_pb2.ReplaceOrderResponse]]:
-        """Changes the quantity, price or terms of one order."""
+        """Changes the quantity, price, type, time in force or terms of one order."""
 
     @_abc_1.abstractmethod
     def MassCancelOrders(

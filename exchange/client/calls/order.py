@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Sequence
 from decimal import Decimal
 from typing import Any, cast
 
@@ -103,6 +103,20 @@ class OrderCalls(PlainCalls):
             await self._check_units(symbol, qty, *(terms.quantities() if terms else ()))
         return outcome
 
+    async def submit_order_list(self, orders: Sequence[pb.NewOrder]) -> OrderOutcome:
+        """Submit an OCO pair, or an entry and its exits: all or none (RULEBOOK R3.10).
+
+        Build them with `prepare_order`, linked by the terms `oco` and `parent`. The outcome is
+        that of the first order, or of the one at fault, and has the reports of all. Needs rules
+        version 11. Raises as `submit_order`.
+        """
+        request, key = (
+            pb.SubmitOrderListRequest(orders=orders),
+            orders[0].cl_ord_id if orders else "",
+        )
+        answer, attempts = await self._command(self._orders.SubmitOrderList, request, key)
+        return _outcome(answer.reports[0].cl_ord_id, answer, attempts)
+
     async def _send_scaled(
         self, symbol: str, order: Callable[[PriceScale], pb.NewOrder]
     ) -> OrderOutcome:
@@ -144,9 +158,13 @@ class OrderCalls(PlainCalls):
         terms: Terms | None = None,
         scale: PriceScale | None = None,
         account: str = "",
+        ord_type: OrdType | str | int | None = None,
+        tif: TimeInForce | str | int | None = None,
+        expire_ns: int = 0,
     ) -> OrderOutcome:
         """Amend an order's total quantity, price or terms (RULEBOOK R4.4); 0 = unchanged.
 
+        `ord_type`, `tif` and `expire_ns` are as in `submit_order`, and need rules version 11.
         The order's instrument is looked up first for a decimal quantity, and for a decimal price
         once this client has met a scaled instrument. `account` and errors: as cancel_order.
         """
@@ -170,6 +188,9 @@ class OrderCalls(PlainCalls):
                 terms=terms.changed_terms(decimals, scale) if terms else None,
                 account=account,
                 scale=scale,
+                ord_type=ord_type,
+                tif=tif,
+                expire_ns=expire_ns,
             )
         )
         if self._units_check.is_on and outcome.reports:
@@ -349,7 +370,10 @@ def _are_displayed(price: Number | None, terms: Terms | None) -> bool:
 
 def _outcome(
     cl_ord_id: str,
-    answer: pb.SubmitOrderResponse | pb.CancelOrderResponse | pb.ReplaceOrderResponse,
+    answer: pb.SubmitOrderResponse
+    | pb.SubmitOrderListResponse
+    | pb.CancelOrderResponse
+    | pb.ReplaceOrderResponse,
     attempts: int,
 ) -> OrderOutcome:
     return OrderOutcome(

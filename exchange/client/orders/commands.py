@@ -110,10 +110,19 @@ def replace_order(
     terms: ChangedTerms | None = None,
     scale: PriceScale = DEFAULT_SCALE,
     account: str = "",
+    ord_type: OrdType | str | int | None = None,
+    tif: TimeInForce | str | int | None = None,
+    expire_ns: int = 0,
 ) -> ReplaceOrder:
     """Build a replace. `qty` is the new total in smallest units; 0 leaves a value unchanged."""
-    if not scale.is_default:
-        given, terms = terms, ChangedTerms(price_scaled=True)
+    if not scale.is_default or ord_type or tif or expire_ns:
+        given = terms
+        terms = ChangedTerms(
+            price_scaled=not scale.is_default,
+            ord_type=number(OrdType, ord_type),
+            time_in_force=number(TimeInForce, tif),
+            expire_ts_ns=expire_ns,
+        )
         terms.MergeFrom(given or ChangedTerms())
     return ReplaceOrder(
         cl_ord_id=new_id() if cl_ord_id is None else cl_ord_id,

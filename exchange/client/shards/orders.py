@@ -156,6 +156,17 @@ class OrderRouting(ShardDelivery):
             await self._bring_up_to_date(sent[0].reports[-1])
         return sent
 
+    async def _submit_list(self, call: Call) -> Sent:
+        listed, directory = call.request.orders, self.shard_directory
+        symbol = listed[0].symbol if listed else ""
+        sent = await self._by_symbol(symbol, call)
+        if has_moved(sent[0]) and await self.locate(symbol):
+            sent = await self._by_symbol(symbol, call)
+        directory.trim()
+        for order in listed:
+            directory.recent[order.cl_ord_id] = directory.owner(symbol)
+        return sent
+
     async def first_answers(
         self, retries: Mapping[int, orders.NewOrder]
     ) -> dict[int, orders.SubmitOrderResponse]:

@@ -63,6 +63,7 @@ Router = Callable[[ShardRouting, Call], Awaitable[Sent]]
 
 ROUTERS: dict[str, Router] = {
     "submit": ShardRouting._submit,
+    "submit_list": ShardRouting._submit_list,
     "change": ShardRouting._change,
     "get_order": ShardRouting._get_order,
     "quote": ShardRouting._quote,

@@ -77,6 +77,7 @@ from exchange.engine.reference.orders.cancel import cancel_order, mass_cancel
 from exchange.engine.reference.orders.idempotency import OPERATORS, fingerprint
 from exchange.engine.reference.orders.identity import resolve
 from exchange.engine.reference.orders.new_order import new_order, new_order_with_terms
+from exchange.engine.reference.orders.order_list import new_order_list
 from exchange.engine.reference.orders.quotes import QUOTE_RULES
 from exchange.engine.reference.orders.replace import replace_order, replace_order_with_terms
 from exchange.engine.reference.orders.triggers import follow
@@ -116,6 +117,7 @@ from exchange.model.command import (
     EpochStarted,
     MassCancel,
     NewOrder,
+    NewOrderList,
     NewOrderWithTerms,
     RecordMembership,
     ReplaceOrder,
@@ -153,6 +155,7 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     RecallOrder: recall_order,
     MassCancel: mass_cancel,
     NewOrderWithTerms: new_order_with_terms,
+    NewOrderList: new_order_list,
     ReplaceOrderWithTerms: replace_order_with_terms,
     SessionOpened: session_opened,
     SessionClosed: session_closed,

@@ -483,7 +483,7 @@ class State:
             order.linked_id = other.linked_id = 0
             self.reserve(other)
         if is_contingent(order.ord_type, order.flags, order.terms):
-            self._unwatch(order)
+            self.unwatch(order)
         order.is_waiting = False
         order.shown_qty = 0
         open_qty = order.leaves_qty
@@ -519,7 +519,8 @@ class State:
         """Signed quantity of an account in an instrument."""
         return self.positions.get(account_id, {}).get(instrument_id, 0)
 
-    def _unwatch(self, order: Order) -> None:
+    def unwatch(self, order: Order) -> None:
+        """Undo `watch` for a contingent order."""
         key = (order.account_id, order.instrument_id)
         self.contingent[key] -= 1
         if order.flags & OrderFlag.QUOTE:

@@ -1,13 +1,14 @@
-"""What a strict session refuses of a Replace or Modify, because the engine cannot change it."""
+"""What a Replace or Modify of a strict session changes, and what is refused of it."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
 from exchange.gateway.ouch import messages as m
-from exchange.model.enums import OrderFlag, TimeInForce
+from exchange.model.enums import OrderFlag, OrdType, TimeInForce
 from exchange.model.event import OrderState
 from exchange.model.market.instrument import Instrument
+from exchange.model.orders.terms import ChangedTerms
 from exchange.model.units import NS_PER_S
 
 Shape = tuple[int, int]
@@ -30,17 +31,22 @@ def shape_of(flags: int, time_in_force: int) -> Shape:
 
 def repeats(replace: bytes, shapes: set[Shape]) -> bool:
     """Whether a Replace suits any order with one of these shapes, so that none need be read."""
-    *_, seconds, display, min_qty = m.REPLACE.unpack(replace)
-    is_plain = seconds >= m.MARKET_HOURS and not min_qty
+    *_, price, seconds, display, min_qty = m.REPLACE.unpack(replace)
+    is_plain = seconds >= m.MARKET_HOURS and not min_qty and price != m.MARKET_PRICE
     return is_plain and shapes == {(m.DISPLAYS.get(display), TimeInForce.DAY)}
 
 
 def refusal_of(
-    message: bytes, order: OrderState, listed: Instrument | None, now_ns: int
+    message: bytes,
+    order: OrderState,
+    listed: Instrument | None,
+    now_ns: int,
+    *,
+    converts: bool = False,
 ) -> Refusal | None:
-    """Why a request cannot be carried out in full."""
+    """Why a request cannot be carried out in full. `converts`: the market has R4.11."""
     if message[:1] == b"U":
-        return _of_replace(message, order, now_ns)
+        return _of_replace(message, order, now_ns, converts=converts)
     _, *side, shares = (m.MODIFY if message[:1] == b"M" else m.CANCEL).unpack(message)
     if side and shares and side != [m.side_code(order)]:
         return Refusal("", "a modify cannot change the side; cancel and enter a new order")
@@ -58,20 +64,43 @@ def is_valid_size(shares: int, order: OrderState, listed: Instrument | None) -> 
     )
 
 
-def _of_replace(message: bytes, order: OrderState, now_ns: int) -> Refusal | None:
+def _of_replace(
+    message: bytes, order: OrderState, now_ns: int, *, converts: bool
+) -> Refusal | None:
     *_, seconds, display, min_qty = m.REPLACE.unpack(message)
-    if order.time_in_force == TimeInForce.GTD:  # the answer has the remaining time
-        ends_ns = now_ns + seconds * NS_PER_S
-        keeps_time = seconds < m.MARKET_HOURS and ends_ns >= order.expire_ts_ns - NS_PER_S
-    else:
-        is_cross = order.time_in_force in m.CROSSES.values()
-        keeps_time = seconds >= m.MARKET_HOURS or (is_cross and seconds == m.IMMEDIATE)
     for code, field, is_kept in (
         ("D", "display", m.DISPLAYS.get(display) == order.flags & _DISPLAY_FLAGS),
-        ("R", "time in force", keeps_time),
+        ("R", "time in force", converts or _keeps_time(order, seconds, now_ns)),
         ("N", "minimum quantity", not min_qty),
     ):
         if not is_kept:
             text = f"a replace cannot change the {field}; cancel and enter a new order"
             return Refusal(code, text)
     return None
+
+
+def _keeps_time(order: OrderState, seconds: int, now_ns: int) -> bool:
+    if order.time_in_force == TimeInForce.GTD:  # the answer has the remaining time
+        ends_ns = now_ns + seconds * NS_PER_S
+        return 0 < seconds < m.MARKET_HOURS and ends_ns >= order.expire_ts_ns - NS_PER_S
+    is_cross = order.time_in_force in m.CROSSES.values()
+    return seconds >= m.MARKET_HOURS or (is_cross and seconds == m.IMMEDIATE)
+
+
+def time_in_force(seconds: int) -> TimeInForce:
+    """What the field of that name means outside a cross."""
+    if seconds == m.IMMEDIATE:
+        return TimeInForce.IOC
+    return TimeInForce.GTD if seconds < m.MARKET_HOURS else TimeInForce.DAY
+
+
+def conversion_of(replace: bytes, order: OrderState, now_ns: int) -> ChangedTerms:
+    """The type, time in force and expiry that a Replace changes."""
+    *_, price, seconds, _, _ = m.REPLACE.unpack(replace)
+    tif = 0 if _keeps_time(order, seconds, now_ns) else time_in_force(seconds)
+    to_limit = OrdType.LIMIT if order.ord_type == OrdType.MARKET else 0
+    return ChangedTerms(
+        ord_type=OrdType.MARKET if price == m.MARKET_PRICE else to_limit,
+        time_in_force=tif,
+        expire_ts_ns=now_ns + seconds * NS_PER_S if tif == TimeInForce.GTD else 0,
+    )

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
 from exchange.feeds.readers import soupbintcp as soup
-from exchange.gateway.ouch.changes import is_valid_size, refusal_of, repeats
+from exchange.gateway.ouch.changes import conversion_of, is_valid_size, refusal_of, repeats
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
 from exchange.gateway.ouch.logins import Proof
@@ -29,6 +29,8 @@ from exchange.gateway.ouch.requests import Requests, has_time_to_live
 from exchange.gateway.ouch.stream import Stream
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.model.batches.batch import Outcome
+from exchange.model.orders.terms import NOTHING_CHANGED
+from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.access.access_log import ORIGIN, Origin
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.permissions import Permission, require
@@ -382,12 +384,17 @@ class Connection(asyncio.Protocol):
             return
         order_id = 0 if own is view.order else own.order_id
         listed = self._core.directory.instrument(own.instrument_id)
-        if reports.is_strict and (refusal := refusal_of(message, own, listed, time.time_ns())):
+        now_ns, converts = time.time_ns(), self._core.directory.rules_version >= RULES_11
+        if reports.is_strict and (
+            refusal := refusal_of(message, own, listed, now_ns, converts=converts)
+        ):
             if not (message[:1] == b"U" and await self._order_of(_token(message[TOKEN_BYTES:]))):
                 self._say(refusal.text)
                 await self._submit_later(self._requests.refuse(message, refusal, order_id), 1)
             return
-        request = self._requests.translate(message, time.time_ns(), order_id)
+        converts = converts and reports.is_strict and message[:1] == b"U"
+        changed = conversion_of(message, own, now_ns) if converts else NOTHING_CHANGED
+        request = self._requests.translate(message, now_ns, order_id, changed)
         if isinstance(request, bytes):
             self._note_replace(message)
             await self._submit_later(request, 1)

@@ -16,11 +16,17 @@ from exchange.errors import ClientFault
 from exchange.feeds.readers.soupbintcp import SoupError
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
-from exchange.gateway.ouch.changes import Refusal, Shape, shape_of
-from exchange.model.command import CancelOrder, NewOrder, NewOrderWithTerms, ReplaceOrder
+from exchange.gateway.ouch.changes import Refusal, Shape, shape_of, time_in_force
+from exchange.model.command import (
+    CancelOrder,
+    NewOrder,
+    NewOrderWithTerms,
+    ReplaceOrder,
+    ReplaceOrderWithTerms,
+)
 from exchange.model.enums import OrderFlag, OrdType, TimeInForce
 from exchange.model.notation.nasdaq_limits import PRICE_UNIT, price_refusal
-from exchange.model.orders.terms import OrderTerms
+from exchange.model.orders.terms import NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.model.units import NS_PER_S
 from exchange.model.wire.codec import encode_command
 from exchange.native.topics import CODEC
@@ -29,6 +35,8 @@ UNSUPPORTED = int(OrderFlag.TRIGGER_ON_MARK | OrderFlag.TRIGGER_ON_INDEX)
 """Flags that every rules version rejects, so that an unknown display gets a numbered answer."""
 
 TEMPLATES = 4096
+_UNUSUAL: Shape = (0, 0)
+"""No Replace repeats this shape, so each is compared with its order."""
 
 
 class Reduction(NamedTuple):
@@ -77,10 +85,17 @@ class Requests:
             return 0, b"", 0
         return self._native(data, limit, self._port.prefix, self.template)
 
-    def translate(self, message: bytes, now_ns: int, order_id: int = 0) -> bytes | Reduction:
+    def translate(
+        self,
+        message: bytes,
+        now_ns: int,
+        order_id: int = 0,
+        changed: ChangedTerms = NOTHING_CHANGED,
+    ) -> bytes | Reduction:
         """Any one message. Raises SoupError if it is malformed.
 
-        `order_id` names an order that another interface has renamed.
+        `order_id` names an order that another interface has renamed. `changed` is what a
+        Replace changes besides shares and price.
         """
         kind, port, session_id = message[:1], self._port, self._session_id
         if kind not in m.SIZES:
@@ -93,10 +108,14 @@ class Requests:
         if kind == b"U":
             _, token, shares, price, *_ = m.REPLACE.unpack(message)
             units = -1 if price in {0, m.MARKET_PRICE} else price * PRICE_UNIT  # 0 would keep it
+            units *= changed.ord_type != OrdType.MARKET
             change = ReplaceOrder(
                 port.member_id, order_id, shares or -1, units, port.id_of(token), target
             )
-            return encode_command(change, session_id)
+            if changed == NOTHING_CHANGED:
+                return encode_command(change, session_id)
+            self.shapes.add(_UNUSUAL)
+            return encode_command(ReplaceOrderWithTerms(change, changed), session_id)
         token, *_, shares = (m.CANCEL if kind == b"X" else m.MODIFY).unpack(message)
         if shares:
             return Reduction(token, shares, "C" if kind == b"X" else "M")
@@ -139,7 +158,7 @@ class Requests:
             self._on_wrong_shard(fault.message)
         account = self._directory.account_by_name(member_id, firm.decode("latin-1").strip(" \0"))
         direction, mark = m.SIDES.get(side, (0, 0))
-        tif = _time_in_force(seconds) if cross in b"N " else m.CROSSES.get(cross, 0)
+        tif = time_in_force(seconds) if cross in b"N " else m.CROSSES.get(cross, 0)
         if self.is_strict and cross in m.CROSSES and seconds != m.IMMEDIATE:
             tif = 0  # its remainder would have to join the continuous book
         order = NewOrder(
@@ -157,17 +176,11 @@ class Requests:
             cl_ord_id=self._port.id_of(token),
         )
         if tif not in {0, TimeInForce.IOC}:
-            self.shapes.add(shape_of(order.flags, tif))
+            self.shapes.add(_UNUSUAL if is_market else shape_of(order.flags, tif))
         return NewOrderWithTerms(order, OrderTerms(min_qty=min_qty)) if min_qty else order
 
 
 def has_time_to_live(message: bytes) -> bool:
     """Whether it is an Enter Order whose command depends on when it arrives."""
     seconds = m.ENTER.unpack_from(message)[5] if message[:1] == b"O" else m.IMMEDIATE
-    return _time_in_force(seconds) == TimeInForce.GTD
-
-
-def _time_in_force(seconds: int) -> TimeInForce:
-    if seconds == m.IMMEDIATE:
-        return TimeInForce.IOC
-    return TimeInForce.GTD if seconds < m.MARKET_HOURS else TimeInForce.DAY
+    return time_in_force(seconds) == TimeInForce.GTD

@@ -131,7 +131,8 @@ class ShardGuard:
     async def _submit(self, handler: Handler, request: Any, call: Call) -> Any:
         response = await handler(request, call)
         if response.reports and response.reports[0].reject_reason == RejectReason.SYMBOL_MOVED:
-            self._shards.refuse_elsewhere(request.order.symbol)
+            order = request.orders[0] if hasattr(request, "orders") else request.order
+            self._shards.refuse_elsewhere(order.symbol)
         return response
 
     async def _quote(self, handler: Handler, request: Any, call: Call) -> Any:

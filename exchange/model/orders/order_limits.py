@@ -11,3 +11,6 @@ CONTINGENT_MAX: Final = 100
 
 TRANCHES_MAX: Final = 1_000
 """Tranches of an iceberg, which bounds the trades of one command (R4.5)."""
+
+LIST_SIZES = (2, 3)
+"""How many orders a list can have (R3.10)."""

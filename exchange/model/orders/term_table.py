@@ -10,7 +10,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import Any, NamedTuple
 
-from exchange.model.enums import OrderFlag, PegType, TrailUnit
+from exchange.model.enums import OrderFlag, OrdType, PegType, TimeInForce, TrailUnit
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
@@ -28,6 +28,7 @@ class Unit(Enum):
     COUNT = "u32", "uint32", ""
     CHOICE = "u8", "enum", ""
     SWITCH = "u8", "bool", ""  # internal only; use a Flag
+    TIME = "u64", "uint64", "In nanoseconds since the Unix epoch."  # only `expire_ts_ns`
     ID = "id", "string", ""
 
     def __init__(self, layout: str, proto: str, description: str) -> None:
@@ -137,6 +138,13 @@ ALL_TERMS = (
          "A stop ignores trades more than this many basis points from the mark.",
          "It applies while there is a current supplied mark, or a perpetual's index is current.",
          fix=20008, maximum=10_000, since=RULES_11),
+    Term("ord_type", Unit.CHOICE, 0, "The order's new type.",
+         "RULEBOOK R4.11 lists the changes. Prices that the new type does not take are dropped.",
+         replace=7, option="", choices=OrdType, since=RULES_11),
+    Term("time_in_force", Unit.CHOICE, 0, "The order's new time in force.",
+         replace=8, option="", choices=TimeInForce, since=RULES_11),
+    Term("expire_ts_ns", Unit.TIME, 0, "The new expiry of an order that is or becomes GTD.",
+         replace=9, option="", since=RULES_11),
 )
 # fmt: on
 TERMS = tuple(term for term in ALL_TERMS if term.proto)

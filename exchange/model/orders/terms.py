@@ -37,8 +37,11 @@ class ChangedTerms(msgspec.Struct, frozen=True, gc=False):
     peg_limit: int = 0
     display_qty: int = 0
     price_scaled: int = 0
+    ord_type: int = 0
+    time_in_force: int = 0
+    expire_ts_ns: int = 0
 
-CHANGED_TERMS = Layout(ChangedTerms, 'stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64, display_qty i64 | price_scaled u8', since=[9])
+CHANGED_TERMS = Layout(ChangedTerms, 'stop_price i64, trail i64, peg_offset_given u8, peg_offset i64, peg_limit i64, display_qty i64 | price_scaled u8 | ord_type u8, time_in_force u8, expire_ts_ns u64', since=[9, 11])
 
 NO_TERMS = OrderTerms()
 NOTHING_CHANGED = ChangedTerms()

@@ -227,6 +227,11 @@ COMMANDS: dict[int, Layout[Any]] = {
 COMMANDS[C.NEW_ORDER_WITH_TERMS] = Layout(
     c.NewOrderWithTerms, "order record, terms record", COMMANDS[C.NEW_ORDER], ORDER_TERMS
 )
+COMMANDS[C.NEW_ORDER_LIST] = Layout(
+    c.NewOrderList,
+    "orders list",
+    Layout(c.ListedOrder, "order record, terms record, end id", COMMANDS[C.NEW_ORDER], ORDER_TERMS),
+)
 COMMANDS[C.REPLACE_ORDER_WITH_TERMS] = Layout(
     c.ReplaceOrderWithTerms,
     "replace record, terms record",

@@ -52,7 +52,7 @@ from exchange.node.market.deferred_feeds import LateFold, Totals
 from exchange.node.market.entry_traces import EntryTraces
 from exchange.node.market.inbox import Inbox
 from exchange.node.market.leadership import Leadership
-from exchange.node.market.member_rates import MemberRates
+from exchange.node.market.member_rates import MemberRates, metered
 from exchange.node.market.memory_gate import MemoryGate
 from exchange.node.market.risk_reducing import passes_disk_reserve
 from exchange.node.market.session_ends import SessionEnds
@@ -334,7 +334,8 @@ class MarketCore:
         # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
         if not (self._history.is_behind and _lowers_risk(body)):
             self._history.refuse_when_behind()
-        self._rates.take(owner, count, self._loop.time(), lambda: _lowers_risk(body), account)
+        weight = metered(body, count)
+        self._rates.take(owner, weight, self._loop.time(), lambda: _lowers_risk(body), account)
         submission = Submission(body, count, with_origin(done, count), failed, owner, now_ns)
         self._queue(submission, inline=inline)
         if self.traces is not None and submission.is_order_entry:

@@ -11,6 +11,8 @@ from math import ceil
 
 from exchange.errors import Overloaded
 from exchange.feeds.refdata.directory import Directory
+from exchange.model.command import CommandKind
+from exchange.model.wire.codec import RECORD_HEAD_SIZE
 
 log = logging.getLogger("lockstep.node")
 
@@ -21,6 +23,13 @@ WARN_AGAIN_S = 60.0
 """Between warnings about one member."""
 
 MS_PER_S = 1000
+
+_LIST = bytes([CommandKind.NEW_ORDER_LIST])
+
+
+def metered(body: bytes, count: int) -> int:
+    """How many commands these count as. A list comes alone, and each of its orders counts."""
+    return body[RECORD_HEAD_SIZE] if body[2:3] == _LIST else count
 
 
 class MemberRates:

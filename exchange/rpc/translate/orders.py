@@ -11,15 +11,17 @@ from typing import Any
 
 from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.errors import invalid
+from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import (
     CancelOrder,
     MassCancel,
     NewOrder,
+    NewOrderList,
     NewOrderWithTerms,
     ReplaceOrder,
     ReplaceOrderWithTerms,
+    order_list,
     with_terms,
 )
 from exchange.model.enums import (
@@ -32,6 +34,7 @@ from exchange.model.enums import (
 )
 from exchange.model.market.dark import is_dark
 from exchange.model.orders.identity import is_session_scope
+from exchange.model.orders.order_limits import LIST_SIZES
 from exchange.model.orders.term_table import ALL_TERMS, Term, Unit
 from exchange.model.orders.terms import NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.rpc.translate import field_checks as check
@@ -40,7 +43,7 @@ from exchange.rpc.translate.unknown_id import UnknownId, unknown_id
 
 NewEntry = NewOrder | NewOrderWithTerms
 ReplaceEntry = ReplaceOrder | ReplaceOrderWithTerms
-OrderEntry = NewEntry | CancelOrder | ReplaceEntry | MassCancel
+OrderEntry = NewEntry | NewOrderList | CancelOrder | ReplaceEntry | MassCancel
 _TERMS = {term.name: term for term in ALL_TERMS}
 
 
@@ -48,6 +51,25 @@ def new_order(message: pb.NewOrder, member_id: int, directory: Directory) -> New
     """NewOrder into its command; ClientFault INVALID_FIELD names the first field at fault."""
     plain = _plain_order(message, member_id, directory)
     return with_terms(plain, OrderTerms(**_terms(message.terms)))
+
+
+def new_order_list(
+    request: pb.SubmitOrderListRequest, member_id: int, directory: Directory
+) -> NewOrderList:
+    """An order list into its command. How the orders must be linked is left to the engine."""
+    if len(request.orders) not in LIST_SIZES:
+        raise invalid("orders", f"a list has 2 or 3 orders, not {len(request.orders)}")
+    if len(symbols := {order.symbol for order in request.orders}) > 1:  # no one shard has them
+        raise invalid("orders", f"a list has one symbol, not {len(symbols)}")
+    orders = []
+    for number, order in enumerate(request.orders):
+        try:
+            orders.append(new_order(order, member_id, directory))
+        except ClientFault as fault:
+            if fault.reason != "INVALID_FIELD":
+                raise
+            raise invalid(f"orders[{number}]", fault.message) from None
+    return order_list(orders)
 
 
 def _plain_order(message: pb.NewOrder, member_id: int, directory: Directory) -> NewOrder:

@@ -8,6 +8,7 @@ from types import ModuleType
 
 from aiohttp import web
 
+from exchange.older_rules.order_lists import finish_abandoned
 from exchange.services.runtime import Context
 from exchange.services.web import channels, guard, routes, websocket
 from exchange.services.web.binance import server as binance
@@ -17,7 +18,6 @@ from exchange.services.web.decoding import BODY_BYTES_MAX
 from exchange.services.web.gateway import GATEWAY
 from exchange.services.web.http import console_files, openapi, routing
 from exchange.services.web.http.listener import listening
-from exchange.services.web.trading import lists
 
 USUAL_PORT = 8080
 
@@ -48,7 +48,7 @@ async def serve(ctx: Context[Config]) -> None:
     url = f"{'https' if tls else 'http'}://{ctx.address_of(sock)}"
     gateway = DialectGateway(ctx, url)
     async with listening(application(gateway), sock, tls, ctx.config, gateway.counts):
-        ctx.spawn(lists.finish_abandoned(gateway))
+        ctx.spawn(finish_abandoned(gateway))
         ctx.publish("http", url)
         token = gateway.local_token
         ctx.announce(f"console: {url}/#token={token}" if token else f"console: {url}/")

@@ -16,6 +16,7 @@
 #include "risk/margin.hpp"
 #include "control/refdata.hpp"
 #include "orders/id_reuse.hpp"
+#include "orders/order_list.hpp"
 #include "orders/replace.hpp"
 #include "risk/restrict.hpp"
 #include "control/rules.hpp"
@@ -293,6 +294,8 @@ class Engine {
       new_order(s, out, c, origin);
     } else if constexpr (is_same_v<Command, NewOrderWithTerms>) {
       new_order(s, out, c.order, c.terms, origin);
+    } else if constexpr (is_same_v<Command, NewOrderList>) {
+      new_order_list(s, out, c, origin);
     } else if constexpr (is_same_v<Command, CancelOrder>) {
       cancel_order(s, out, c, origin);
     } else if constexpr (is_same_v<Command, ReplaceOrder>) {

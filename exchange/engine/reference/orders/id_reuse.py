@@ -34,7 +34,7 @@ def without_flag(command: NewOrder, terms: OrderTerms, origin: Origin) -> tuple[
 def release_id(state: State, command: NewOrder, origin: Origin) -> None:
     """Free the command's id, unless the command may be a retry or the id is still needed."""
     key = key_of(command)
-    if state.is_moved(command.instrument_id) or not _is_spent(state, command, origin):
+    if state.is_moved(command.instrument_id) or not is_spent(state, command, origin):
         return
     _hide(state, key)
     if key in state.remembered_orders:
@@ -47,7 +47,8 @@ def _hide(state: State, key: IdKey) -> None:
         state.retired.hide(key[0], stored)
 
 
-def _is_spent(state: State, command: NewOrder, origin: Origin) -> bool:
+def is_spent(state: State, command: NewOrder, origin: Origin) -> bool:
+    """Whether the command's id is known, and may be used again."""
     key, since = key_of(command), state.now_ns // NS_PER_S - state.id_window.horizon_s
     order: Order | None
     if known := state.remembered_orders.get(key):

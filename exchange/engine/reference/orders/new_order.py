@@ -9,6 +9,8 @@ An order id is consumed only on acceptance. `stp` 0 becomes the instrument's def
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from exchange.engine.reference.book.order import Order, order_state
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.brackets import suspend_exit
@@ -16,6 +18,7 @@ from exchange.engine.reference.orders.id_reuse import release_id, without_flag
 from exchange.engine.reference.orders.identity import key_of, linked_order, scoped
 from exchange.engine.reference.orders.incoming import enter
 from exchange.engine.reference.orders.market_cost import (
+    MarketCost,
     affordable_cost,
     leaving_fees,
     sized_by_cash,
@@ -33,7 +36,7 @@ from exchange.engine.reference.risk.shortfall import explain
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrderFlag, OrdStatus, Side
-from exchange.model.event import Accepted, Canceled, EventKind, Rejected, TermsChanged
+from exchange.model.event import Accepted, EventKind, Rejected, TermsChanged
 from exchange.model.orders.identity import REUSE_ID
 from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
@@ -65,9 +68,35 @@ def _new_order(
         release_id(state, command, origin)
     if answer_repeat(state, out, command, origin):
         return
-    key = key_of(command)
     is_quote = command.flags & _QUOTE
     replaced = withdraw_replaced_quotes(state, command, origin.session_id) if is_quote else []
+    verdict = judge(state, command, terms, origin)
+    order = None
+    if reason := verdict.reason:
+        refused = order_state(command, origin.session_id, OrdStatus.REJECTED.value)
+        remember(state, key_of(command), origin, (EventKind.REJECTED, reason), refused=refused)
+        count_rejection(state, command.member_id, command.account_id, reason)
+        out.emit(Rejected(reason, refused, verdict.detail))
+    else:
+        order = register(state, verdict, terms, origin)
+        acknowledge(state, out, order)
+    for event in replaced:
+        out.emit(event)
+    if order:
+        start_order(state, out, order)
+
+
+class Verdict(NamedTuple):
+    """Why an order is rejected, or else its size, and its cost if it can afford only that."""
+
+    reason: int
+    detail: str
+    sized: NewOrder
+    cost: MarketCost | None
+
+
+def judge(state: State, command: NewOrder, terms: OrderTerms, origin: Origin) -> Verdict:
+    """Validate a new order that is no retry."""
     sized, if_empty = sized_by_cash(state, command, terms) if terms.cash_qty else (command, 0)
     reason = refuse_new_order(state, sized, origin.session_id, terms)
     if if_empty and reason == R.INVALID_QUANTITY:
@@ -83,35 +112,35 @@ def _new_order(
         cost = affordable_cost(state, less, terms, again) if again else None
         if cost or not again:
             sized, reason = less, 0
-    if reason and cost is None:
-        refused = order_state(command, origin.session_id, OrdStatus.REJECTED.value)
-        remember(state, key, origin, (EventKind.REJECTED, reason), refused=refused)
-        count_rejection(state, command.member_id, command.account_id, reason)
-        out.emit(Rejected(reason, refused, detail))
-        for event in replaced:
-            out.emit(event)
-        return
-    listing = state.listings[command.instrument_id]
-    order = accept(state, listing, sized, origin.session_id)
-    take_token(state, order.account_id, origin.session_id)
+    return Verdict(0 if cost else reason, detail, sized, cost)
+
+
+def register(state: State, verdict: Verdict, terms: OrderTerms, origin: Origin) -> Order:
+    """Give a valid order its ids, links and reservation, without an event."""
+    listing = state.listings[verdict.sized.instrument_id]
+    order = accept(state, listing, verdict.sized, origin.session_id)
     if terms != NO_TERMS:
         _take_terms(state, listing, order, terms)
-    if cost:
+    if cost := verdict.cost:
         order.budget, order.cap_price = cost.value, cost.last_price
     elif terms.cash_qty and order.side == Side.BUY:
         order.budget = terms.cash_qty // listing.scale
     state.watch(order)
-    remember(state, key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
+    remember(state, order.id_key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
+    return order
+
+
+def acknowledge(state: State, out: Emitter, order: Order) -> None:
+    """Report a registered order, and count it against the order rate."""
+    take_token(state, order.account_id, order.session_id)
     out.emit(Accepted(order.state()))
-    _start(state, out, order, replaced)
-
-
-def _start(state: State, out: Emitter, order: Order, replaced: list[Canceled]) -> None:
-    listing = state.listings[order.instrument_id]
     if order.terms is not NO_TERMS:
         out.emit(TermsChanged(order.state(), order.terms))
-    for event in replaced:
-        out.emit(event)
+
+
+def start_order(state: State, out: Emitter, order: Order) -> None:
+    """Let an acknowledged order wait, trade or rest."""
+    listing = state.listings[order.instrument_id]
     if order.is_suspended:
         return
     if order.ord_type in STOPS:

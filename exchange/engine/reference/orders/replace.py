@@ -6,7 +6,8 @@ The course and the validation of one ReplaceOrder. `order_qty` is the new total.
 2. INVALID_CL_ORD_ID, those of a cancel; then what hangs on the order found: ACCOUNT_DISABLED,
    kill switch of its account or instrument;
 3. phase (`phase_table.py`): HALTED lets only a lower quantity at the same price and terms pass;
-4. quantity range and lot, price range and tick (PRICE_NOT_ALLOWED where the type has none);
+4. quantity range and lot, a new type or time in force (`conversion.py`), price range and tick
+   (PRICE_NOT_ALLOWED where the type has none);
 5. the changed terms;
 6. what it changes for the worse: min quantity and dark block where it changes, max quantity and
    notional where they rise, band where the price changes or the quantity rises; so an order can
@@ -33,6 +34,13 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_replace_in
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.cancel import find_order, refuse_target, reject_request
+from exchange.engine.reference.orders.conversion import (
+    convert,
+    converted,
+    refuse_conversion,
+    refuse_converted_size,
+    retyped_terms,
+)
 from exchange.engine.reference.orders.entry_rules import refuse_reentry
 from exchange.engine.reference.orders.identity import key_of, scoped
 from exchange.engine.reference.orders.incoming import enter, price_beside
@@ -60,10 +68,10 @@ from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_tic
 from exchange.engine.reference.risk.pre_trade import Asked, refuse_replace
 from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.rate import take_token
-from exchange.engine.reference.state import Listing, State
-from exchange.model.command import ReplaceOrder, ReplaceOrderWithTerms
-from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing
-from exchange.model.event import EventKind, Replaced, TermsChanged
+from exchange.engine.reference.state import Listing, State, is_parked
+from exchange.model.command import NewOrder, ReplaceOrder, ReplaceOrderWithTerms
+from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing, TimeInForce
+from exchange.model.event import EventKind, Replaced, Requeued, TermsChanged
 from exchange.model.market.dark import is_dark
 from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.model.reject import RejectReason as R
@@ -86,9 +94,22 @@ class Change(NamedTuple):
     price: int
     terms: OrderTerms
 
+    @property
+    def new(self) -> NewOrder | None:
+        """The order with its new type, time in force or expiry, if it gets one."""
+        return converted(self.order, self.command, self.changed)
+
+    @property
+    def waits(self) -> bool:
+        """Whether the order will be a waiting stop."""
+        return self.order.is_waiting and self.changed.ord_type not in {
+            OrdType.LIMIT,
+            OrdType.MARKET,
+        }
+
     def keeps_terms(self) -> bool:
         """Whether price and terms stay, as not given or given as they are."""
-        return self.price == self.order.price and self.terms == self.order.terms
+        return self.price == self.order.price and self.terms == self.order.terms and not self.new
 
     def names_prices(self) -> bool:
         """Whether the command has any value that depends on the price scale."""
@@ -129,6 +150,8 @@ def _replace_order(
     listing = state.listings[order.instrument_id]
     terms = change_terms(listing, order, changed)
     change = Change(command, changed, order, order_qty, command.price or order.price, terms)
+    if (new := change.new) and new.ord_type != order.ord_type:
+        change = change._replace(price=new.price, terms=retyped_terms(order, terms, changed))
     reason = _refuse_change(state, change, origin.session_id)
     if reason:
         reject_request(state, out, command, origin, (reason, order))
@@ -165,8 +188,11 @@ def _replace_order(
 def _come_in_again(state: State, out: Emitter, change: Change, former_cl_ord_id: str) -> None:
     order = change.order
     listing = state.listings[order.instrument_id]
-    was_waiting = order.is_waiting
+    waits, new, had_terms = change.waits, change.new, order.terms is not NO_TERMS
+    may_park = new and TimeInForce.AT_THE_CLOSE in {order.time_in_force, new.time_in_force}
     state.withdraw(order)
+    if new:
+        convert(state, order, new)
     order.price = change.price
     order.order_qty = change.order_qty
     order.leaves_qty = change.order_qty - order.cum_qty
@@ -174,8 +200,13 @@ def _come_in_again(state: State, out: Emitter, change: Change, former_cl_ord_id:
     if not order.price or order.ord_type == _PEGGED:
         order.worst_price, order.cap_price = reach_of(state, listing, order, order.terms)
     out.emit(Replaced(0, order.state(), former_cl_ord_id))
-    _tell_terms(out, order)
-    if was_waiting:
+    if had_terms or order.terms is not NO_TERMS:
+        out.emit(TermsChanged(order.state(), order.terms))
+    if new:
+        state.keep(order)
+    if may_park:
+        out.emit(Requeued(order.instrument_id, order.order_id, int(is_parked(listing, order))))
+    if waits:
         place_stop(state, out, listing, order)
     elif not order.is_suspended:
         enter(state, out, listing, order)
@@ -231,12 +262,17 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
         return R.INVALID_QUANTITY
     if order_qty % listing.instrument.lot_size:
         return R.QUANTITY_NOT_A_LOT_MULTIPLE
+    new = change.new
     reason = (
-        _refuse_price(listing, change)
+        (refuse_conversion(state, order, new, change.terms) if new else 0)
+        or _refuse_price(listing, change)
         or refuse_changed_terms(listing, order, order_qty, change.changed)
         or refuse_reentry(state, listing, order, order_qty, change.price)
         or _refuse_risk(state, listing, change)
-        or refuse_replace(state, order, Asked(order_qty, change.price, change.terms), session_id)
+        or (refuse_converted_size(state, order, new, change.terms) if new else 0)
+        or refuse_replace(
+            state, order, Asked(order_qty, change.price, change.terms), session_id, new
+        )
         or _refuse_by_mark(state, listing, change)
     )
     if reason:
@@ -256,13 +292,19 @@ def _refuse_by_mark(state: State, listing: Listing, change: Change) -> int:
         return NOT_REFUSED
     if not listing.perpetual:
         offer = Offer(qty, change.price, order.leaves_qty)
-        return NOT_REFUSED if order.is_waiting else refuse_by_price(state, listing, order, offer)
+        return (
+            NOT_REFUSED
+            if change.waits
+            else refuse_by_price(state, listing, change.new or order, offer)
+        )
     ticket = Ticket(qty, change.price, replaces=order.order_id)
     return refuse_ticket(state, order, ticket, change.terms.stop_price * order.is_waiting)
 
 
 def _refuse_price(listing: Listing, change: Change) -> int:
     has_no_limit = not change.order.price or change.order.ord_type == _PEGGED
+    if change.changed.ord_type not in {0, change.order.ord_type}:
+        has_no_limit = not change.price
     if has_no_limit:
         return R.PRICE_NOT_ALLOWED if change.command.price else NOT_REFUSED
     if not 1 <= change.price <= PRICE_MAX:
@@ -304,7 +346,7 @@ def _refuse_risk(state: State, listing: Listing, change: Change) -> int:
 def _would_take(state: State, listing: Listing, change: Change) -> bool:
     order = change.order
     leaves_qty = change.order_qty - order.cum_qty
-    if not order.flags & _POST_ONLY or order.is_waiting or leaves_qty <= 0:
+    if not order.flags & _POST_ONLY or change.waits or leaves_qty <= 0:
         return False
     if change.is_reduction():
         return False

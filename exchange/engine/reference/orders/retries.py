@@ -16,7 +16,7 @@ from exchange.model.event import EventKind, OrderState, Repeated
 from exchange.model.orders.retirement import RetiredRetry
 from exchange.model.reject import RejectReason
 
-_NEVER_REMEMBERED = frozenset(
+NEVER_REMEMBERED = frozenset(
     {
         RejectReason.UNKNOWN_MEMBER,
         RejectReason.INVALID_CL_ORD_ID,
@@ -92,7 +92,7 @@ def remember(
     """
     kind, reason = outcome
     refusal = kind in {EventKind.REJECTED, EventKind.CANCEL_REJECTED}
-    if refusal and (reason in _NEVER_REMEMBERED or not key[1] or state.knows_id(*key)):
+    if refusal and (reason in NEVER_REMEMBERED or not key[1] or state.knows_id(*key)):
         return
     known = RememberedOrder(
         origin.fingerprint,

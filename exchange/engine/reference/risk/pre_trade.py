@@ -211,16 +211,19 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
     return refuse_exposure(state, ask)
 
 
-def refuse_replace(state: State, order: Order, asked: Asked, session_id: int) -> int:
+def refuse_replace(
+    state: State, order: Order, asked: Asked, session_id: int, converted: NewOrder | None = None
+) -> int:
     """R8.3, 5, 6, 7 and 9 to 13 for what a replace makes of a live order: the reason or 0.
 
-    What only reduces (less quantity at the same price and terms) passes.
+    What only reduces (less quantity at the same price and terms) passes. `converted` is the order
+    with its new type or time in force, if it gets one.
     """
     order_qty, price, terms = asked
     listing = state.listings[order.instrument_id]
     if is_held(state, order):
         return R.RESTRICTED
-    keeps = price == order.price and terms == order.terms
+    keeps = price == order.price and terms == order.terms and not converted
     if keeps and order_qty <= order.order_qty:
         return 0
     if is_restricted(state, order.member_id, order.account_id, order.instrument_id):
@@ -238,7 +241,7 @@ def refuse_replace(state: State, order: Order, asked: Asked, session_id: int) ->
     if is_priced:
         worst = judged_at(listing, order.side, price)
     else:
-        worst = reach_of(state, listing, order, terms).worst
+        worst = reach_of(state, listing, converted or order, terms).worst
     if 0 < limits.max_order_notional < worst * order_qty * listing.scale and (
         worst * order_qty > order.reserved_price() * order.order_qty
     ):

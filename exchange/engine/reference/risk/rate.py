@@ -24,8 +24,8 @@ def _place(state: State, account: Account) -> tuple[dict[int, Bucket], int]:
     return state.risk.member_buckets, account.member_id
 
 
-def is_rate_exceeded(state: State, account_id: int, session_id: int) -> bool:
-    """Whether the sender's bucket, or that of the session (0 = none), holds no token."""
+def is_rate_exceeded(state: State, account_id: int, session_id: int, count: int = 1) -> bool:
+    """Whether the sender's bucket, or that of the session (0 = none), is too low for `count`."""
     account = state.accounts[account_id]
     limits = state.risk.member_limits.get(account.member_id)
     if limits is None:
@@ -34,11 +34,14 @@ def is_rate_exceeded(state: State, account_id: int, session_id: int) -> bool:
     if limits.order_rate:
         buckets, owner = _place(state, account)
         bucket = buckets.get(owner)
-        if _level(bucket, limits.order_rate, limits.order_burst, now_ns) < _TOKEN:
+        if _level(bucket, limits.order_rate, limits.order_burst, now_ns) < _needed(
+            count, limits.order_burst or limits.order_rate
+        ):
             return True
     if limits.session_rate and session_id:
         bucket = state.risk.session_buckets.get(session_id)
-        return _level(bucket, limits.session_rate, limits.session_burst, now_ns) < _TOKEN
+        needed = _needed(count, limits.session_burst or limits.session_rate)
+        return _level(bucket, limits.session_rate, limits.session_burst, now_ns) < needed
     return False
 
 
@@ -72,6 +75,11 @@ def forget_buckets(state: State, member_id: int) -> None:
     for session in state.sessions.values():
         if session.member_id == member_id:
             state.risk.session_buckets.pop(session.session_id, None)
+
+
+def _needed(count: int, size: int) -> int:
+    """A list that is larger than the bucket needs it full."""
+    return min(count, size) * _TOKEN
 
 
 def _level(bucket: Bucket | None, rate: int, burst: int, now_ns: int) -> int:

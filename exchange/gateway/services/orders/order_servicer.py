@@ -7,7 +7,7 @@ from functools import partial
 from typing import NamedTuple
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.api.v1.common_pb2 import ResponseHeader
+from exchange.api.v1.common_pb2 import REJECT_REASON_ORDER_LIST_REJECTED, ResponseHeader
 from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.orders.order_queries import OrderQueries
@@ -32,6 +32,7 @@ from exchange.rpc.translate.orders import (
     cancel_order,
     mass_cancel,
     new_order,
+    new_order_list,
     replace_order,
 )
 from exchange.rpc.translate.quotes import mass_quote, quote_protection
@@ -80,6 +81,22 @@ class OrderServicer(OrderQueries):
             message = _message_of([new_order(request.order, member_id, self._core.directory)])
         header, (result,) = await self._answer(message, member_id, call)
         return pb.SubmitOrderResponse(
+            header=header, reports=result.reports, omitted_count=result.omitted_count
+        )
+
+    async def SubmitOrderList(
+        self, request: pb.SubmitOrderListRequest, call: Call
+    ) -> pb.SubmitOrderListResponse:
+        """Enter all orders of a list, or none."""
+        directory = self._core.directory
+        member_id = member_id_of(call.principal, directory)
+        command = new_order_list(request, member_id, directory)
+        if not all(order.flags & OrderFlag.PRICE_SCALED.value for order in request.orders):
+            refuse_scaled(directory, request.orders[0].symbol)
+        header, result = await self._carry_out(command, member_id, call)
+        # The engine answers a retry in the list's order; the order at fault goes first again.
+        result.reports.sort(key=lambda row: row.reject_reason == REJECT_REASON_ORDER_LIST_REJECTED)
+        return pb.SubmitOrderListResponse(
             header=header, reports=result.reports, omitted_count=result.omitted_count
         )
 

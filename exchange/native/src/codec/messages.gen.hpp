@@ -87,6 +87,9 @@ struct WireChangedTerms {
   int64_t peg_limit{};
   int64_t display_qty{};
   bool price_scaled{};
+  int32_t ord_type{};
+  int32_t time_in_force{};
+  uint64_t expire_ts_ns{};
 };
 [[gnu::noinline]] inline bool read(std::string_view raw, WireChangedTerms& to) {
   wire::Reader in(raw);
@@ -102,6 +105,9 @@ struct WireChangedTerms {
       case wire::tag(4, wire::kVarint): fine = in.number(to.peg_limit); break;
       case wire::tag(5, wire::kVarint): fine = in.number(to.display_qty); break;
       case wire::tag(6, wire::kVarint): fine = in.number(to.price_scaled); break;
+      case wire::tag(7, wire::kVarint): fine = in.number(to.ord_type); break;
+      case wire::tag(8, wire::kVarint): fine = in.number(to.time_in_force); break;
+      case wire::tag(9, wire::kVarint): fine = in.number(to.expire_ts_ns); break;
       default: fine = in.skip(key);
     }
     if (!fine) return false;
@@ -300,6 +306,11 @@ inline bool take(const WireChangedTerms& w, ChangedTerms& to) {
   if (w.display_qty < 0) return false;
   to.display_qty = static_cast<decltype(to.display_qty)>(w.display_qty);
   to.price_scaled = static_cast<decltype(to.price_scaled)>(w.price_scaled);
+  if (w.ord_type && !is_OrdType(w.ord_type)) return false;
+  to.ord_type = static_cast<decltype(to.ord_type)>(w.ord_type);
+  if (w.time_in_force && !is_TimeInForce(w.time_in_force)) return false;
+  to.time_in_force = static_cast<decltype(to.time_in_force)>(w.time_in_force);
+  to.expire_ts_ns = static_cast<decltype(to.expire_ts_ns)>(w.expire_ts_ns);
   return true;
 }
 

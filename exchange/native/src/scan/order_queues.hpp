@@ -108,7 +108,10 @@ class OrderQueues {
   void on(const Expired& e) { remove(find(e.order)); }
   void on(const PhaseChanged& e) { books[e.instrument_id].phase = e.phase; }
   void on(const Replaced& e) {
-    if (QueuedOrder* o = find(e.order)) e.kept_priority ? reduce(*o, e.order) : enter(*o, e.order);
+    QueuedOrder* o = find(e.order);
+    if (!o) return;
+    if (e.order.ord_type == OrdType::LIMIT_ || e.order.ord_type == OrdType::MARKET_) o->holds &= ~QueuedOrder::kStop;
+    e.kept_priority ? reduce(*o, e.order) : enter(*o, e.order);
   }
   void on(const Restated& e) {
     QueuedOrder* o = find(e.order);

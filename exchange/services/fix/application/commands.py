@@ -61,7 +61,7 @@ _STP_MODES = {
 
 
 class LiveOrder(NamedTuple):
-    """An open order's status, and what a replace cannot change."""
+    """An open order's status, and what a replace is compared with."""
 
     order_id: int
     symbol: str
@@ -256,17 +256,11 @@ def replace(
     message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> pb.ReplaceOrder:
     """An OrderCancelReplaceRequest, read as a `new` order. `now` is needed unless it `is_plain`."""
-    # Stops and market-to-limit orders become limit orders; either type may be repeated.
-    is_limit_now = {order.ord_type, new.ord_type} in (
-        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET_TO_LIMIT},
-        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_STOP_LIMIT},
-        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_LIMIT_IF_TOUCHED},
-    ) and not (now and now.is_waiting)
     old = now.terms if now else api.OrderTerms()
     for tag, is_same in (
         (55, message.get(55) == order.symbol),
         (54, new.side == order.side),
-        (40, new.ord_type == order.ord_type or is_limit_now),
+        (40, is_same_type(order.ord_type, new.ord_type, waits=bool(now and now.is_waiting))),
         (59, new.time_in_force == order.time_in_force),
         (1, new.account == order.account),
         (18, new.terms.peg == old.peg),
@@ -302,6 +296,16 @@ def replace(
     if new.flags & api.ORDER_FLAG_PRICE_SCALED:
         command.terms.price_scaled = True
     return command
+
+
+def is_same_type(old: int, new: int, *, waits: bool) -> bool:
+    """Released stops and market-to-limit orders are limit orders; either type may be repeated."""
+    becomes_limit = {old, new} in (
+        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET_TO_LIMIT},
+        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_STOP_LIMIT},
+        {api.ORD_TYPE_LIMIT, api.ORD_TYPE_LIMIT_IF_TOUCHED},
+    )
+    return old == new or (becomes_limit and not waits)
 
 
 def _is_kept(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:

@@ -18,7 +18,9 @@ from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, parse
 from exchange.fix.tags import Tag
 from exchange.model.market.instrument import Instrument
+from exchange.model.versions.rules_version import RULES_11
 from exchange.services.fix.application import commands
+from exchange.services.fix.application.conversions import conversion, converted
 from exchange.services.fix.application.executions import Executions, live_order
 from exchange.services.fix.application.lane import Entry, Lane
 from exchange.services.fix.application.listings import BLOCK_TAGS
@@ -333,6 +335,11 @@ class OrderEntry(Desk):
             async with asyncio.timeout(RETRY_S if self.peer.ctx.is_sharded else None):
                 await self.executions.answered.wait()
 
+    async def _can_convert(self, symbol: str) -> bool:
+        shard = self.peer.ctx.shard_of(symbol)
+        version = await shard.if_up(shard.client.rules_version())
+        return version is None or version >= RULES_11  # None: it is refused for the outage
+
     async def _replace(self, message: Message) -> pb.ReplaceOrder | None:
         order, now = self.executions.live.get(message.get(41, "")), None
         is_full, reporter = self.peer.config.full_replace, self.executions.reporter
@@ -349,7 +356,12 @@ class OrderEntry(Desk):
             required(message, 54)
             required(message, 40)
             new = commands.new_order(message, instrument, self.peer.listings)
+            changed = conversion(message, new, order, now)
+            if converts := changed.ByteSize() and await self._can_convert(order.symbol):
+                order, now = converted(changed, order, now)
             command = commands.replace(message, new, order, now)
+            if converts:
+                command.terms.MergeFrom(changed)
             if is_full:
                 commands.check_restated(message, new, order, now)
         except RefusalError as error:

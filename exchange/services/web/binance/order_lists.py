@@ -32,6 +32,7 @@ from exchange.services.web.binance.selection import OneSymbol, Window
 from exchange.services.web.decoding import ClientId, Id, Params, convert
 from exchange.services.web.market.account_views import client_order_id
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading.list_entry import place_list
 from exchange.services.web.trading.lists import (
     OPEN,
     Canceled,
@@ -41,7 +42,6 @@ from exchange.services.web.trading.lists import (
     PartlyFailed,
     Sent,
     cancel_each,
-    place_list,
     row_of,
 )
 from exchange.services.web.trading.orders import Records, find, legs_of, list_open, search

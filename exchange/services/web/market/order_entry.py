@@ -15,6 +15,7 @@ from exchange.api.v1.common_pb2 import ORD_STATUS_CANCELED
 from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
+from exchange.model.enums import OrdType, Side
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import shard_number
 from exchange.rpc.translate.status import REASONS
@@ -71,11 +72,23 @@ class OrderEntry:
 
         Raises a 4xx Problem only if the command is known to have had no effect.
         """
+        reports = await self._traced(principal, command, ())
+        return [report for report in reports if report.order_id == reports[0].order_id]
+
+    async def send_list(self, principal: Principal, orders: Sequence[pb.NewOrder]) -> list[Reports]:
+        """The same for each order of a list. A rejection names the order at fault."""
+        reports = await self._traced(principal, orders[0], orders)
+        ids = list(dict.fromkeys(report.order_id for report in reports))[: len(orders)]
+        return [[report for report in reports if report.order_id == one] for one in ids]
+
+    async def _traced(
+        self, principal: Principal, command: Command, listed: Sequence[pb.NewOrder]
+    ) -> Sequence[pb.ExecutionReport]:
         if self._ctx.traces is None:
-            return await self._send(principal, command)
+            return await self._send(principal, command, listed)
         start_ns, problem = time.time_ns(), ""
         try:
-            return await self._send(principal, command)
+            return await self._send(principal, command, listed)
         except (Problem, ClientError) as error:
             problem = error.code if isinstance(error, Problem) else error.reason
             raise
@@ -83,7 +96,9 @@ class OrderEntry:
             name = f"web {type(command).__name__}"
             self._ctx.traces.gateway(name, principal.member, command.cl_ord_id, start_ns, problem)
 
-    async def _send(self, principal: Principal, command: Command) -> Reports:
+    async def _send(
+        self, principal: Principal, command: Command, listed: Sequence[pb.NewOrder]
+    ) -> Sequence[pb.ExecutionReport]:
         started, shard, waiting = time.monotonic(), self._shard(command), self._waiting
         if shard.is_down:
             raise problem_of(shard.outage())
@@ -91,8 +106,10 @@ class OrderEntry:
             raise Problem(429, "QUEUE_FULL", f"{WAITING_MAX} orders of this key are waiting")
         waiting[principal] += 1
         try:
-            reports = None
-            if allows(principal, Permission.ORDER_SESSION):
+            reports: Sequence[pb.ExecutionReport] | None = None
+            if listed:
+                reports = (await self._client(principal).submit_order_list(listed)).reports
+            elif allows(principal, Permission.ORDER_SESSION):
                 result = await self._session(principal, shard).send(command, ANSWER_S)
                 reports = self._reports_in(result, command)
             if reports is None:
@@ -106,8 +123,11 @@ class OrderEntry:
         self._observe(shard, time.monotonic() - started)
         if reports[0].reject_reason and reports[0].reject_reason not in REJECT_STATUSES:
             reports[0].text = await explain_rejection(self._ctx.client_for(principal), reports[0])
+        if listed and (first := reports[0]).reject_reason:
+            which = f"{Side(first.side).name} {OrdType(first.ord_type).name} order"
+            first.text += f"; this rejects the list's {which}, so none of its orders is placed"
         check_accepted(reports[0])
-        return [report for report in reports if report.order_id == reports[0].order_id]
+        return reports
 
     def _shard(self, command: Command) -> Shard:
         ctx = self._ctx

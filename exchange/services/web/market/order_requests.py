@@ -105,13 +105,20 @@ class Amendment(Amendable, frozen=True):
     """New values of an order. `quantity` is the new total, `clientOrderId` its new id."""
 
     order_id: Id
+    order_type: TypeName | None = None
+    time_in_force: LifetimeName | None = None
+    expires_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
     def command(self, market: Market, order: common_pb2.Order) -> pb.ReplaceOrder:
         """The gRPC command that changes `order`."""
         terms = _term_units(self, market)
+        terms["ord_type"] = choose(OrdType, self.order_type, "orderType")
+        terms["time_in_force"] = choose(TimeInForce, self.time_in_force, "timeInForce")
+        if self.expires_at:
+            terms["expire_ts_ns"] = max(datetime_ns(self.expires_at, "expiresAt"), 1)  # 0 keeps
         price = market.price_units(self.price, "price")
         if not (common_pb2.ChangedTerms(**terms).ByteSize() or price) and self.quantity is None:
-            raise invalid("body", "give a new quantity, price or term")
+            raise invalid("body", "give a new quantity, price, type, time in force or term")
         if terms["trail"] and order.terms.trail and order.terms.trail_unit != _trail_unit(self):
             raise invalid("trailAmount", "a trail keeps its unit: an amount or basis points")
         return pb.ReplaceOrder(

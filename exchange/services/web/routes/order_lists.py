@@ -23,7 +23,8 @@ from exchange.services.web.market.units import Market
 from exchange.services.web.problems import Problem
 from exchange.services.web.trading import orders
 from exchange.services.web.trading.checks import check_filters
-from exchange.services.web.trading.lists import Linked, PartlyFailed, place_list, records_of
+from exchange.services.web.trading.list_entry import place_list
+from exchange.services.web.trading.lists import Linked, PartlyFailed, records_of
 
 
 class Bracket(NewOrder, frozen=True):
@@ -59,7 +60,7 @@ class Oco(Params, frozen=True):
 
 
 class OrderList(View):
-    """The entry, the stop and the limit. An entry that ended without a fill gets no exits."""
+    """The entry, the stop and the limit. The exits of an entry without a fill end with it."""
 
     orders: list[Order]
 
@@ -68,8 +69,7 @@ class OrderList(View):
 async def place_bracket(call: Call, params: Bracket) -> OrderList:
     """Place an entry with a take-profit, a stop-loss or both.
 
-    The list is completed even if the connection or the web process ends. A retry with the same
-    clientOrderId returns the same orders.
+    All are accepted, or none. A retry with the same clientOrderId returns the same orders.
     """
     profit, stop, limit = (
         params.take_profit_price,
@@ -112,7 +112,7 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
 async def place_oco(call: Call, params: Oco) -> OrderList:
     """Place a stop and a limit order, of which the first to trade cancels the other.
 
-    It is completed and retried as a bracket is.
+    It is accepted and retried as a bracket is.
     """
     caller, market = await _scope(call, params)
     side = Side(choose(Side, params.side, "side")).name
@@ -153,7 +153,7 @@ def _stop_and_limit(
 ) -> list[pb.NewOrder]:
     """`prices` are the stop, its limit and the other order's limit, by their field names.
 
-    Each is checked now, because the first order may have traded before the engine sees the next.
+    Each is checked here, so that the error names its field.
     """
     for number, (field, price) in enumerate(prices.items()):
         units = market.price_units(price, field)

@@ -161,12 +161,22 @@ async def send_order(
             command.flags |= REUSE_ID * may_reuse
             reports = await call.gateway.orders.send(call.principal, command)
     except Rejection as rejection:
-        if call.ctx.is_sharded and rejection.code.startswith("INSUFFICIENT_"):
-            shard = call.ctx.shard_of(market.symbol).name
-            rejection.detail += (
-                f"; only funds on shard {shard} count, and `exctl shard transfer` moves them there"
-            )
+        name_shard(call, market, rejection)
         raise
+    return with_terms(command, reports)
+
+
+def name_shard(call: Call, market: Market, rejection: Rejection) -> None:
+    """Add to a rejection for funds which shard lacks them."""
+    if call.ctx.is_sharded and rejection.code.startswith("INSUFFICIENT_"):
+        shard = call.ctx.shard_of(market.symbol).name
+        rejection.detail += (
+            f"; only funds on shard {shard} count, and `exctl shard transfer` moves them there"
+        )
+
+
+def with_terms(command: pb.NewOrder, reports: Reports) -> Reports:
+    """An order's reports, the last of them with its terms."""
     if command.HasField("terms") and not reports[-1].HasField("terms"):
         reports[-1].terms.CopyFrom(command.terms)
     return reports

@@ -24,7 +24,8 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
         name, kind: the client id and the contingency type of its list. A futures order has its own
             first client id here, because a replace changes that, and one of FUTURES_KINDS.
         leg, legs: its number in the list, from 0, and how many orders that has.
-        first: the order id of leg 0, which is also the list's id; 0 in that order itself.
+        first: the order id of leg 0, which is also the list's id; 0 where the list's
+            order ids are consecutive.
         digest: of the terms of the whole list, by which a retry is recognised.
         stp: the self-trade prevention mode of a futures order, which reports do not carry.
         act: the `activatePrice` of a futures order in price units; the term ends at activation.
@@ -71,4 +72,4 @@ def order_id(row: Row) -> int:
 def list_id(row: Row) -> int:
     """The id of an order's list, or NO_LIST."""
     tags = read_tags(row.tags)
-    return (tags.first or order_id(row)) if tags.legs else NO_LIST
+    return (tags.first or order_id(row) - tags.leg) if tags.legs else NO_LIST

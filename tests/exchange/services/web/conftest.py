@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.model.versions.rules_version import RULES_10
+from exchange.node.market.active_rules import ActiveRules
 from tests.web_rig import web_venue
 
 
@@ -28,3 +30,9 @@ async def alice(rig):
 @pytest.fixture
 async def bob(rig):
     return await rig.http("bob")
+
+
+@pytest.fixture
+def rules_10(monkeypatch):
+    """Name it before `rig`."""
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_10)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from decimal import Decimal
 
 from exchange.client.messages import AccountLimits, MarginTerms, MemberLimits
+from exchange.older_rules import order_lists as lists
 from exchange.services.web.problems import Problem
-from exchange.services.web.trading import lists, orders
+from exchange.services.web.trading import list_entry, orders
 from tests.waiting import eventually
 from tests.web_rig import pick
 
@@ -51,7 +52,9 @@ async def test_an_investor_s_bracket_is_checked_first_and_placed_once(rig, bob):
     assert await open_orders(ivy) == []
 
 
-async def test_the_next_web_process_adds_the_exits_in_a_customer_s_account(rig, alice, monkeypatch):
+async def test_the_next_web_process_adds_the_exits_in_a_customer_s_account(
+    rules_10, rig, alice, monkeypatch
+):
     await rig.admin.create_account("alice", "client", independent=True)
     await rig.admin.adjust_cash("alice", "client", "USD", "5000", reason="deposit")
     send = orders.send_order
@@ -126,15 +129,46 @@ async def test_limits_leave_no_entry_without_exits(rig, alice, bob):
 
 
 async def test_a_fill_keeps_its_stop_if_a_new_limit_rejects_the_other_exit(
-    rig, alice, bob, monkeypatch
+    rules_10, rig, alice, bob, monkeypatch
 ):
-    check, limits = lists.check_exits, AccountLimits(max_order_notional="1020")
+    check, limits = list_entry.check_exits, AccountLimits(max_order_notional="1020")
 
     async def check_then_limit(*arguments):
         await check(*arguments)
         await rig.admin.set_account_limits("alice", "alice", limits)
 
-    monkeypatch.setattr(lists, "check_exits", check_then_limit)
+    monkeypatch.setattr(list_entry, "check_exits", check_then_limit)
     await bob.order("SELL", 6, 100)
     assert (await alice.post(PATH, BRACKET, status=502))["code"] == "PARTLY_FAILED"
     assert [pick(row, "orderType quantity") for row in await open_orders(alice)] == [["STOP", "6"]]
+
+
+async def test_a_bracket_with_room_for_one_exit_buys_nothing(rig, alice, bob):
+    await rig.admin.set_member_limits("alice", MemberLimits())
+    stop = ENTRY | {
+        "orderType": "STOP_LIMIT",
+        "stopPrice": 105,
+        "quantity": 1,
+        "clientOrderId": None,
+    }
+    for _ in range(99):
+        last = await alice.post("/orders", stop, status=201)
+    await bob.order("SELL", 10, 100)
+    refused = await alice.post(PATH, BRACKET, status=422)
+    assert refused["code"] == "TOO_MANY_CONTINGENT_ORDERS"
+    assert "the list's SELL LIMIT order" in refused["detail"]
+    assert [row["filledQuantity"] for row in await open_orders(bob)] == ["0"]
+
+    change = {
+        "orderType": "LIMIT",
+        "price": "90",
+        "timeInForce": "GTD",
+        "expiresAt": "2100-01-01T00:00:00Z",
+    }
+    path = f"/orders/{last['orderId']}"
+    await alice.patch(path, change)
+    changed = await alice.get(path)
+    assert pick(changed, "orderType timeInForce") == ["LIMIT", "GTD"]
+    assert not changed.get("stopPrice")
+    placed = (await alice.post(PATH, BRACKET, status=201))["orders"]
+    assert [row["status"] for row in placed] == ["FILLED", "NEW", "NEW"]

@@ -94,12 +94,15 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   enter_or_rest(s, out, l, acknowledge(s, out, c, kNoTerms, origin, true));
 }
 
-// A quote, an order for a cash amount, or one that was refused for `reason` and may yet be affordable.
-[[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c,
-                                                const OrderTerms& terms, const Origin& origin,
-                                                Reason reason) {
-  std::vector<Canceled> replaced;
-  if (c.flags & OrderFlag::QUOTE_) replaced = withdraw_replaced_quotes(s, c, origin);
+// Why an order is rejected, or else its size, and its cost if it can afford only that.
+struct OrderVerdict {
+  Reason reason;
+  NewOrder sized;
+  MarketCost cost;
+};
+// `reason`: why the validation has refused it; 0 = it has not run.
+[[gnu::noinline]] inline OrderVerdict judge_order(State& s, const NewOrder& c, const OrderTerms& terms,
+                                                  const Origin& origin, Reason reason) {
   NewOrder sized = c;
   Reason if_empty = terms.cash_qty ? size_by_cash(s, sized, terms) : 0;
   if (!reason) reason = refuse_new_order(s, sized, origin, terms);
@@ -114,16 +117,29 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
       reason = 0;
   }
   s.refused = refused;
-  Order* o = !reason || cost.qty ? acknowledge(s, out, sized, terms, origin) : nullptr;
-  if (!o) reject_new_order(s, out, c, origin, reason);
-  for (const Canceled& event : replaced) out.emit(event);
-  if (!o) return;
+  return {cost.qty ? 0 : reason, sized, cost};
+}
+inline void set_budget(State& s, Order* o, const MarketCost& cost, const OrderTerms& terms) {
   if (cost.qty) {
     s.extras_of(o).budget = static_cast<u128>(cost.value);
     s.extras_of(o).cap_price = cost.last_price;
   } else if (terms.cash_qty && o->is_buy()) {
     s.extras_of(o).budget = terms.cash_qty / s.at(o).scale64;
   }
+}
+
+// A quote, an order for a cash amount, or one that was refused for `reason` and may yet be affordable.
+[[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c,
+                                                const OrderTerms& terms, const Origin& origin,
+                                                Reason reason) {
+  std::vector<Canceled> replaced;
+  if (c.flags & OrderFlag::QUOTE_) replaced = withdraw_replaced_quotes(s, c, origin);
+  OrderVerdict verdict = judge_order(s, c, terms, origin, reason);
+  Order* o = verdict.reason ? nullptr : acknowledge(s, out, verdict.sized, terms, origin);
+  if (!o) reject_new_order(s, out, c, origin, verdict.reason);
+  for (const Canceled& event : replaced) out.emit(event);
+  if (!o) return;
+  set_budget(s, o, verdict.cost, terms);
   start_order(s, out, o);
 }
 inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,

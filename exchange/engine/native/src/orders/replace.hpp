@@ -3,6 +3,7 @@
 
 #include "orders/cancel.hpp"
 #include "orders/changed_terms.hpp"
+#include "orders/conversion.hpp"
 
 namespace lockstep {
 
@@ -12,8 +13,11 @@ struct Replacement {
   Order* order;
   int64_t order_qty, price;
   OrderTerms terms;
+  const NewOrder* converted = nullptr;  // the order with its new type, time in force or expiry
 
-  bool keeps_terms() const { return price == order->price && terms == order->terms(); }
+  bool is_retyped() const { return converted && converted->ord_type != order->ord_type; }
+  bool waits() const { return order->is_waiting && (!converted || is_stop(converted->ord_type)); }
+  bool keeps_terms() const { return price == order->price && terms == order->terms() && !converted; }
   bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty; }
   bool names_prices() const {
     return command.price || changed.stop_price || changed.trail || changed.peg_offset || changed.peg_limit;
@@ -40,7 +44,7 @@ inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t s
   return 0;
 }
 inline Reason refuse_new_price(const Listing& l, const Replacement& r) {
-  if (!r.order->price || r.order->ord_type == OrdType::PEGGED_)
+  if (r.is_retyped() ? !r.price : !r.order->price || r.order->ord_type == OrdType::PEGGED_)
     return r.command.price ? R::PRICE_NOT_ALLOWED_ : 0;
   if (r.price < 1 || r.price > kPriceMax) return R::INVALID_PRICE_;
   return l.tick.divides(r.price) ? 0 : R::PRICE_NOT_A_TICK_MULTIPLE_;
@@ -71,7 +75,7 @@ inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
 inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r) {
   const Order* o = r.order;
   int64_t leaves = r.order_qty - o->cum_qty;
-  if (!(o->flags & kPostOnly) || o->is_waiting || leaves <= 0 || r.is_reduction()) return false;
+  if (!(o->flags & kPostOnly) || r.waits() || leaves <= 0 || r.is_reduction()) return false;
   int64_t taken = price_taken(s, l, o->side, r.price, leaves);
   return taken &&
          !((o->flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o->side, taken));
@@ -80,7 +84,10 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
   const Order* o = r.order;
   int64_t qty = r.order_qty - o->cum_qty;
   if (o->is_suspended() || qty <= 0 || r.is_reduction()) return 0;
-  if (!l.perpetual) return o->is_waiting ? 0 : refuse_by_price(s, l, offer_of(*o, qty, r.price, o->leaves_qty));
+  if (!l.perpetual) {
+    auto offer = [&](const auto& order) { return offer_of(order, qty, r.price, o->leaves_qty); };
+    return r.waits() ? 0 : refuse_by_price(s, l, r.converted ? offer(*r.converted) : offer(*o));
+  }
   return perp::refuse_ticket(s, l, {o->account_id, o->side, o->flags, qty, r.price, o->order_id}, o->is_waiting ? r.terms.stop_price : 0);
 }
 inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
@@ -89,12 +96,14 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (!r.changed.price_scaled != !l.scale_flag && r.names_prices()) return R::PRICE_SCALE_MISMATCH_;
   if (r.order_qty < 1 || r.order_qty > l.qty_ceiling()) return R::INVALID_QUANTITY_;
   if (!l.lot.divides(r.order_qty)) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
+  if (Reason why = r.converted ? refuse_conversion(s, r.order, *r.converted, r.terms) : 0) return why;
   if (Reason why = refuse_new_price(l, r)) return why;
   if (Reason why = refuse_changed_terms(l, r.order, r.order_qty, r.changed)) return why;
   if (l.has_entry_rules || r.order->is_suspended())
     if (Reason why = refuse_reentry(s, l, *r.order, r.order_qty, r.price)) return why;
   if (Reason why = refuse_worse(s, l, r)) return why;
-  if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id))
+  if (Reason why = r.converted ? refuse_converted_size(s, r.order, *r.converted, r.terms) : 0) return why;
+  if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id, r.converted))
     return why;
   if (Reason why = l.needs_price_checks(r.order->side, r.price) ? refuse_by_mark(s, l, r) : 0) return why;
   if (r.keeps_terms() && r.order_qty == r.order->order_qty) return R::NOTHING_TO_REPLACE_;
@@ -110,6 +119,11 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
   Listing& l = *s.listing(o->instrument_id);
   Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty,
                 c.price ? c.price : o->price, change_terms(l, o, changed)};
+  std::optional<NewOrder> as_new;
+  if (changed.ord_type | changed.time_in_force | changed.expire_ts_ns) [[unlikely]] {
+    if ((as_new = converted(o, c, changed))) r.converted = &*as_new;
+    if (r.is_retyped()) r.price = as_new->price, retype_terms(o, r.terms, changed);
+  }
   if (Reason reason = refuse_change(s, l, r, origin))
     return reject_request(s, out, c, origin, reason, o, true);
   if (r.order_qty <= o->cum_qty) {
@@ -134,9 +148,10 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     return;
   }
   take_token(s, o->member_id, o->account_id, origin.session_id);
-  bool was_waiting = o->is_waiting;
+  bool waits = r.waits(), had_terms = o->has_terms(), was_at_close = o->time_in_force == TimeInForce::AT_THE_CLOSE_;
   s.withdraw(o);
   s.amend_any(o, [&] {
+    if (r.converted) convert_order(s, o, *r.converted);
     o->price = r.price;
     o->order_qty = r.order_qty;
     o->leaves_qty = r.order_qty - o->cum_qty;
@@ -145,8 +160,12 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
       s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
   });
   out.emit(Replaced{0, o->state(), former});
-  if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
-  if (was_waiting)
+  if (had_terms || o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
+  if (r.converted) [[unlikely]] {
+    s.keep(o);
+    if (was_at_close || o->time_in_force == TimeInForce::AT_THE_CLOSE_) out.emit(Requeued{o->instrument_id, o->order_id, is_parked(l, o)});
+  }
+  if (waits)
     place_stop(s, out, l, o);
   else if (!o->is_suspended())
     enter_or_rest(s, out, l, o);

@@ -69,15 +69,16 @@ bool answer_repeat(State& s, Emitter& out, const Command& c, const Origin& origi
   return origin.known && answer_known(s, out, c, origin);
 }
 
+constexpr bool is_never_remembered(int reason) {
+  return reason == R::UNKNOWN_MEMBER_ || reason == R::INVALID_CL_ORD_ID_ || reason == R::DUPLICATE_CL_ORD_ID_ ||
+         reason == R::SYMBOL_MOVED_;
+}
 // Keeps what became of a command. `r` is the name that the order got on acceptance, if it did.
 [[gnu::always_inline]] inline void remember(State& s, Remembered* r, const Origin& origin,
                                             int outcome, int reason, uint64_t order_id,
                                             std::string_view orig, const OrderState* refused) {
   if (outcome == EventKind::REJECTED_ || outcome == EventKind::CANCEL_REJECTED_) {
-    if (reason == R::UNKNOWN_MEMBER_ || reason == R::INVALID_CL_ORD_ID_ ||
-        reason == R::DUPLICATE_CL_ORD_ID_ || reason == R::SYMBOL_MOVED_ ||
-        origin.name.text.empty() || origin.known)
-      return;
+    if (is_never_remembered(reason) || origin.name.text.empty() || origin.known) return;
   }
   if (!r)
     r = s.names->make(origin.name.member_id, origin.name.text,

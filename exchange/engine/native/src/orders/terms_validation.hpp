@@ -73,6 +73,15 @@ inline bool is_excluded(const NewOrder& o, const OrderTerms& t) {
   return false;
 }
 
+inline Reason refuse_dark(const Listing& l, const NewOrder& o) {
+  if (!(o.flags & OrderFlag::DARK_BOOK_)) return 0;
+  const DarkRules& rules = l.dark.rules;
+  if (!rules.is_open) return R::DARK_BOOK_NOT_OPEN_;
+  if (o.order_qty < rules.min_block_qty) return R::BELOW_MIN_BLOCK_QTY_;
+  bool immediate = o.time_in_force == TimeInForce::IOC_ || o.time_in_force == TimeInForce::FOK_;
+  return immediate && !rules.is_continuous ? R::DARK_BOOK_NOT_CONTINUOUS_ : 0;
+}
+
 inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
   const Instrument& i = l.instrument;
   int type = o.ord_type;
@@ -134,13 +143,7 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   const Line* held = s.account(o.account_id)->find(o.instrument_id);
   if (held && held->contingent >= kContingentMax && !immediate && is_contingent(type, o.flags, t))
     return R::TOO_MANY_CONTINGENT_ORDERS_;
-  if (o.flags & OrderFlag::DARK_BOOK_) {
-    const DarkRules& rules = l.dark.rules;
-    if (!rules.is_open) return R::DARK_BOOK_NOT_OPEN_;
-    if (o.order_qty < rules.min_block_qty) return R::BELOW_MIN_BLOCK_QTY_;
-    if (immediate && !rules.is_continuous) return R::DARK_BOOK_NOT_CONTINUOUS_;
-  }
-  return 0;
+  return refuse_dark(l, o);
 }
 
 }  // namespace lockstep

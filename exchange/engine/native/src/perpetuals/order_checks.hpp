@@ -126,7 +126,11 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
 inline bool has_most_orders(State& s, uint32_t account_id, Listing& l) {
   PositionEntry defaults;
   const PositionEntry& p = position_or(s, account_id, l, defaults);
-  return p.order_ids.size() + p.line->contingent >= kOpenOrdersMax && s.select(0, account_id, l.id(), 0).size() >= kOpenOrdersMax;
+  // The first order of a list that is being checked is open, but in no book and not in `order_ids`.
+  if (p.order_ids.size() + p.line->contingent < kOpenOrdersMax - 1) return false;
+  size_t count = 0;
+  s.account(account_id)->each_open([&](Order* o) { count += o->instrument_id == l.id(); });
+  return count >= kOpenOrdersMax;
 }
 
 // An exit is checked when it starts to work.

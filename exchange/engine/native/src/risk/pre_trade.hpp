@@ -262,10 +262,10 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
 
 // The rungs for what a replace makes of a live order; what only reduces passes.
 inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
-                             const OrderTerms& terms, uint32_t session_id) {
+                             const OrderTerms& terms, uint32_t session_id, const NewOrder* converted) {
   Listing& l = *s.listing(o->instrument_id);
   if (is_held(s, o)) [[unlikely]] return R::RESTRICTED_;
-  bool keeps = price == o->price && terms == o->terms();
+  bool keeps = price == o->price && terms == o->terms() && !converted;
   if (keeps && order_qty <= o->order_qty) return 0;
   if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
   if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
@@ -274,7 +274,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty))
     return R::ABOVE_MAX_ORDER_QTY_;
   bool has_limit = price && o->ord_type != OrdType::PEGGED_;
-  int64_t worst = has_limit ? judged_at(l, o->side, price) : reach_of(s, l, *o, terms).worst;
+  int64_t worst = has_limit ? judged_at(l, o->side, price) : (converted ? reach_of(s, l, *converted, terms) : reach_of(s, l, *o, terms)).worst;
   i128 whole = static_cast<i128>(worst) * order_qty;
   if (limits->max_order_notional &&
       Int256(limits->max_order_notional) < product(whole, l.scale64) &&

@@ -18,18 +18,23 @@ inline Bucket& bucket_of(State& s, MemberEntry& m, uint32_t account_id) {
   AccountEntry& a = *s.account(account_id);
   return a.row.independent ? a.bucket : m.bucket;
 }
+// A list that is larger than the bucket needs it full.
+[[gnu::always_inline]] inline uint64_t level_needed(uint64_t count, uint64_t rate, uint64_t burst) {
+  return count == 1 ? kToken : std::min(count, burst ? burst : rate) * kToken;
+}
 [[gnu::always_inline]]
-inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id) {
+inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id, uint64_t count = 1) {
   MemberEntry* m = s.member(member_id);
   if (!m || !m->has_limits) return false;
   const MemberLimits& l = m->limits;
-  if (l.order_rate && bucket_level(bucket_of(s, *m, account_id), l.order_rate, l.order_burst, s.now_ns()) < kToken)
+  if (l.order_rate && bucket_level(bucket_of(s, *m, account_id), l.order_rate, l.order_burst, s.now_ns()) <
+                          level_needed(count, l.order_rate, l.order_burst))
     return true;
   if (!l.session_rate || !session_id) return false;
   SessionEntry* session = s.session(session_id);
   Bucket none;
   return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst,
-                      s.now_ns()) < kToken;
+                      s.now_ns()) < level_needed(count, l.session_rate, l.session_burst);
 }
 [[gnu::always_inline]] inline void take_token(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id) {
   MemberEntry* m = s.member(member_id);

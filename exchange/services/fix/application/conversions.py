@@ -1,0 +1,46 @@
+"""The part of an OrderCancelReplaceRequest that changes the type, time in force or expiry."""
+
+from __future__ import annotations
+
+from copy import copy
+
+from exchange.api.v1 import common_pb2 as api
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.fix.codec import Message
+from exchange.services.fix.application.commands import LiveOrder, is_same_type
+from exchange.services.fix.application.values import TRIGGER_SOURCES
+
+
+def conversion(
+    message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
+) -> api.ChangedTerms:
+    """What differs; empty if nothing does. The arguments are those of `commands.replace`."""
+    changed = api.ChangedTerms()
+    waits = bool(now and now.is_waiting) or order.ord_status == api.ORD_STATUS_SUSPENDED
+    if not is_same_type(order.ord_type, new.ord_type, waits=waits):
+        changed.ord_type, changed.stop_price = new.ord_type, new.terms.stop_price
+    is_given = message.get(59) or new.time_in_force != api.TIME_IN_FORCE_DAY  # by 40, in FIX 4.2
+    if is_given and new.time_in_force != order.time_in_force:
+        changed.time_in_force = new.time_in_force
+    if now and new.expire_time != now.expire_time:
+        changed.expire_ts_ns = new.expire_time.ToNanoseconds()
+    return changed
+
+
+def converted(
+    changed: api.ChangedTerms, order: LiveOrder, now: api.Order | None
+) -> tuple[LiveOrder, api.Order | None]:
+    """The order after that change, with which the rest of the request is compared."""
+    order = order._replace(
+        ord_type=changed.ord_type or order.ord_type,
+        time_in_force=changed.time_in_force or order.time_in_force,
+    )
+    now = copy(now)
+    if now and changed.expire_ts_ns:
+        now.expire_time.FromNanoseconds(changed.expire_ts_ns)
+    if now and changed.ord_type:
+        now.terms.activation_price = 0
+    if now and changed.ord_type in {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET}:
+        order = order._replace(flags=order.flags & ~sum(TRIGGER_SOURCES.values()))
+        now.terms.trigger_protect_bp = 0
+    return order, now
