@@ -214,6 +214,13 @@ def test_special_orders_are_entered_changed_and_shown(exctl: Exctl) -> None:
         told: dict[str, Any] = exctl.json(*who, *arguments, code=code)
         return told
 
+    entry = fresh()
+    listed = (f"buy 5 89 --cl-ord-id {entry}", f"sell 5 --type stop --stop 85 --parent {entry}")
+    exctl("order", "submit-list", "--member", "alice", symbol, listed[0], "hold 5", code=2)
+    exctl("order", "submit-list", "--member", "alice", symbol, *listed)
+    ended = exctl.json("order", "replace", "--member", "alice", entry, "--tif", "ioc")["reports"]
+    assert len(ended) == 3  # replaced, then canceled with its exit
+
     submit(iceberg, "buy", "100", "90.00", "--display", "10")
     entered = submit(
         stop, "sell", "5", "--type", "trailing-stop", "--trail", "100bp", "--oco", iceberg

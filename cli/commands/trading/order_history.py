@@ -111,10 +111,7 @@ async def find_order(
 
 def _show(app: App, name: str, rows: list[Any], cells: Callable[[Any], dict[str, object]]) -> None:
     if app.output.is_table:
-        shown = list(map(cells, rows))
-        if not any(row.get("forced") for row in shown):
-            shown = [{key: row[key] for key in row if key != "forced"} for row in shown]
-        app.output.items(name, shown)
+        app.output.items(name, list(map(cells, rows)))
     else:
         app.output.rows(name, rows, {})
 

@@ -29,10 +29,18 @@ def forced_orders(batches: Sequence[EventBatch]) -> dict[int, str]:
     return found
 
 
-def perpetual_closings(batch: EventBatch, directory: Directory) -> Iterator[OrderState]:
-    """The forced orders in perpetuals that traded, each as of its last fill."""
+def perpetual_closings(
+    batch: EventBatch, directory: Directory | None = None
+) -> Iterator[OrderState]:
+    """The forced orders in perpetuals that traded, each as of its last fill.
+
+    Without a `directory` it goes by their source, which from rules version 11 the liquidation of a
+    margin account has too.
+    """
     forced, last = forced_orders([batch]), {}
     for _, _, event in batch.of_kinds(_WITH_TRADES) if forced else ():
-        if isinstance(event, Trade) and directory.perpetual(event.instrument_id):
+        if isinstance(event, Trade) and (
+            directory is None or directory.perpetual(event.instrument_id)
+        ):
             last.update({order.order_id: order for order in (event.buy, event.sell)})
-    return (order for key, order in last.items() if key in forced)
+    return (order for key, order in last.items() if key in forced and order.source)

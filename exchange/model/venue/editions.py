@@ -60,6 +60,7 @@ DEFAULTS: Final = {
     ),
     "fix.routing_ids": Default(_FROM_04, "FIX answers return the request's routing ids"),
     "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
+    "fix.margin_news": Default(_FROM_04, "FIX sessions get margin calls and warnings as News"),
     "identity.hold_on_hit": Default(
         _FROM_04,
         "a sanctions alert blocks withdrawals and orders until a review",

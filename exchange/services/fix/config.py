@@ -33,7 +33,7 @@ class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         staff: a drop copy of `member` for the venue's staff, whose keys log on instead.
         schedule, unknown_tags, ignore_tags, echo_tags, strict_fields, full_replace, routing_ids,
             fill_details, time_precision, order_age_max_s, check_transact_time, guard_resets,
-            explain_refusals, forced_reports: as in `[fix]`.
+            explain_refusals, forced_reports, margin_news: as in `[fix]`.
     """
 
     member: Annotated[str, msgspec.Meta(min_length=1)]
@@ -54,6 +54,7 @@ class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     guard_resets: bool | None = None
     explain_refusals: bool | None = None
     forced_reports: bool | None = None
+    margin_news: bool | None = None
 
     def __post_init__(self) -> None:
         if self.schedule:
@@ -92,8 +93,9 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             rejected. Otherwise the instruction stays.
         routing_ids: answers to order requests reverse SenderSubID, OnBehalfOfCompID and the like.
         fill_details: fills carry TradeDate, Currency and LastMkt.
-        forced_reports: order sessions also get the member's liquidation and deleveraging orders,
-            margin calls and warnings. Drop copies always do.
+        forced_reports: order sessions also get the member's liquidation and deleveraging orders.
+            Drop copies always do.
+        margin_news: sessions that get those orders also get margin calls and warnings, as News.
         time_precision: of SendingTime and TransactTime.
         order_age_max_s: an order request that is older when it would reach the exchange is
             rejected as stale. Keep it within the exchange's retry horizon.
@@ -136,6 +138,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     explain_refusals: bool = False
     zone: str = "UTC"
     zones: dict[str, str] = msgspec.field(default_factory=dict)
+    margin_news: bool = False
 
     def __post_init__(self) -> None:
         if self.schedule:

@@ -138,6 +138,13 @@ class StopIndex:
         found += [self.orders[order_id] for _, order_id in falls.irange((price, 0), None)]
         return found
 
+    def take_triggered_by(self, price: int, source: int) -> list[Order]:
+        """Stop watching, and return, the stops that a price from one source reaches."""
+        found = self.reached_by(price, source)
+        for order in found:
+            self.discard(order)
+        return found
+
     def moved_by(self, price: int) -> list[Order]:
         """The trailing stops that a print moves, by order_id."""
         ids = [order_id for _, order_id in self._falling.irange((price, 0), None)]

@@ -146,7 +146,7 @@ def show_supplied(listing: Listing) -> None:
     """Show a new mark and index price to the stops that watch them."""
     supplied = listing.supplied.mark
     for source, price in ((ON_MARK, supplied.mark_price), (ON_INDEX, supplied.index_price)):
-        for order in listing.stops.reached_by(price, source) if price else ():
+        for order in listing.stops.take_triggered_by(price, source) if price else ():
             _mark(listing, order, price, price)
             listing.book.touch()
     last = mark_of(listing) if listing.last_price and supplied.mark_price else 0

@@ -40,7 +40,9 @@ _POSS_DUP, _POSS_RESEND = Tag.PossDupFlag.value, 97
 class Dispatcher:
     """See the module docstring."""
 
-    def __init__(self, peer: Peer, members: MemberReports, margins: MarginFeed) -> None:
+    def __init__(
+        self, peer: Peer, members: MemberReports, margins: MarginFeed | None = None
+    ) -> None:
         self._peer, self._margins = peer, margins
         self._orders = orders = OrderEntry(peer, members.of(peer.login))
         self._parents = ParentOrders(peer, orders.naming)
@@ -136,7 +138,8 @@ class Dispatcher:
         try:
             worker = peer.spawn(self._work())
             peer.spawn(send_news(peer))
-            if peer.config.forced_reports or peer.login.drop_copy:
+            gets_forced = peer.config.forced_reports or peer.login.drop_copy
+            if self._margins is not None and peer.config.margin_news and gets_forced:
                 peer.spawn(send_margin_news(peer, self._margins))
             if peer.login.window:
                 peer.spawn(self._close_at(peer.login.window[1]))

@@ -16,7 +16,7 @@ from exchange.fix.layout import Kind, Step, Writer, writer
 from exchange.fix.session import FULL_ROUTE, reverse_route
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.forced import FORCED_SOURCES
+from exchange.model.orders.forced import forced_cause
 from exchange.model.orders.term_table import Unit
 from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application.naming import identity
@@ -203,8 +203,8 @@ class Reporter:
     def _send(self, order: OrderState, body: str) -> None:
         if order.tags:
             body = self._with_kept(order, body)
-        if order.source in FORCED_SOURCES and order.order_id and "\x0158=" not in body:
-            body += fields((58, order.source.upper()))
+        if (cause := forced_cause(order)) and "\x0158=" not in body:
+            body += fields((58, cause.upper()))
         if self._has_details and "\x0132=" in body and (listed := self._instrument(order)):
             day = self._peer.listings.date(listed, order.transact_time.seconds)
             body += fields((75, day), (15, listed.currency), (30, listed.mic))

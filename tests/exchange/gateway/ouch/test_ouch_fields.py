@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from exchange.client import instrument
+from exchange.gateway.ouch.messages import MARKET_PRICE
+from exchange.node.market.active_rules import ActiveRules
 from tests.ouch_rig import cancel, decode, enter, frame, modify, replace
 
 APPLIED, REJECTED, HARMLESS = "applied", "rejected", "harmless"
@@ -38,7 +40,7 @@ CASES = [
     ("U", "token", "renamed", APPLIED),
     ("U", "shares", 20, APPLIED),
     ("U", "price", 97_0000, APPLIED),
-    *(("U", "tif", seconds, REJECTED) for seconds in (0, 600)),
+    ("U", "tif", 600, APPLIED),
     *(("U", "display", code, REJECTED) for code in "NP?"),
     ("U", "iso", "Y", HARMLESS),
     ("U", "min_qty", 5, REJECTED),
@@ -101,7 +103,8 @@ async def test_no_field_is_ignored(start):
     assert again.received == alice.received
 
 
-async def test_a_replace_is_checked_against_its_own_order(start):
+async def test_a_replace_is_checked_against_its_own_order(start, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 10)
     v = await start(cancel_on_disconnect=False)
     listed = instrument("LOT", "equity", currency="USD", mic="XLCK", tick_size="0.01", lot_size=10)
     await v.admin.create_instrument(listed)
@@ -149,3 +152,16 @@ async def test_day_events_are_numbered_alike_live_and_in_a_replay(start, codec):
     assert again.received == alice.received
     assert await (await v.ouch("bob", session=idle.session, sequence=4)).take(2) == day
     assert (await v.ouch("bob", sequence=0)).sequence == 2
+
+
+async def test_a_replace_makes_an_order_immediate_or_a_market_order(start):
+    v = await start(cancel_on_disconnect=False)
+    alice = await v.ouch("alice")
+    alice.reads_on = True
+    alice.send(enter("a"), replace("a", "b", 9, MARKET_PRICE))
+    alice.send(
+        enter("c", tif=600), replace("c", "d", 9, 99_0000), replace("d", "e", 9, 99_0000, tif=0)
+    )
+    answers = await alice.take(7)
+    assert "".join(one.kind for one in answers) == "AUCAUUC"
+    assert (answers[1].price, answers[4].tif, answers[5].tif) == (MARKET_PRICE, 99_998, 0)

@@ -144,7 +144,6 @@ async def test_a_fill_keeps_its_stop_if_a_new_limit_rejects_the_other_exit(
 
 
 async def test_a_bracket_with_room_for_one_exit_buys_nothing(rig, alice, bob):
-    await rig.admin.set_member_limits("alice", MemberLimits())
     stop = ENTRY | {
         "orderType": "STOP_LIMIT",
         "stopPrice": 105,

@@ -6,7 +6,7 @@ import { perpetualTabs } from "../perpetuals/tabs.js";
 import { money, profit, SIDE, SYMBOL, scaledColumns, time } from "./columns.js";
 import { OrderHistory } from "./history.js";
 import { amend, cancel, cancelAll, close } from "./order-actions.js";
-import { FORCED, TERMS } from "./order-terms.js";
+import { forcedLabel, TERMS } from "./order-terms.js";
 import { moveFunds } from "./shard-transfer.js";
 
 const PROFITS = [profit("Unrealised P&L", "unrealisedPnl"), profit("Realised P&L", "realisedPnl")];
@@ -43,9 +43,9 @@ function columnsFor(bySymbol, valuation) {
         title: "Liquidity",
         value: (row) =>
           row.status === "EXECUTED"
-            ? (FORCED[row.forced] ?? format.words(row.liquidity))
+            ? (forcedLabel(row) ?? format.words(row.liquidity))
             : format.words(row.status),
-        tone: (row) => (row.forced ? "warn" : ""),
+        tone: (row) => (forcedLabel(row) ? "warn" : ""),
       },
       { title: "Trade", numeric: true, value: "tradeId" },
       {

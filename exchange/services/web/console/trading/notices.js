@@ -1,7 +1,7 @@
 // Tell the user what became of an order, and of margin calls and warnings.
 import { format, subscribe, toast, useEffect } from "../kit.js";
 import { useChosenAccount } from "./account.js";
-import { FORCED } from "./order-terms.js";
+import { forcedLabel } from "./order-terms.js";
 
 const OWN_DOING = ["REQUESTED", "MASS_CANCEL"];
 const AVERAGE_DIGITS = 8;
@@ -16,7 +16,7 @@ export function announce(order) {
     averagePrice &&
       `${format.number(filledQuantity)} at ${format.number(Number(averagePrice).toPrecision(AVERAGE_DIGITS))}`,
   ];
-  const forced = FORCED[order.forced];
+  const forced = forcedLabel(order);
   toast(
     `${forced ? `${forced}. ` : ""}${format.words(side)} ${format.number(quantity)} ${symbol}: ${parts.filter(Boolean).join(", ")}`,
     cancelReason || forced ? "warn" : "info",

@@ -9,7 +9,10 @@ export const AMENDABLE_TERMS = {
   pegLimit: "Peg limit",
   displayQuantity: "Display size",
 };
-export const FORCED = { LIQUIDATION: "Liquidation", ADL: "Deleveraging" };
+const FORCED = { LIQUIDATION: "Liquidation", ADL: "Deleveraging" };
+// Before rules version 11, only its id shows the liquidation of a margin account.
+export const forcedLabel = (row) =>
+  /^LIQ-\d+$/.test(row.clientOrderId) ? FORCED.LIQUIDATION : FORCED[row.forced];
 const NUMBERS = {
   ...AMENDABLE_TERMS,
   minQuantity: "Minimum fill",
@@ -36,7 +39,7 @@ const FLAGS = {
 function termsOf(order) {
   const present = (labels) => Object.entries(labels).filter(([name]) => order[name]);
   const terms = [
-    FORCED[order.forced],
+    forcedLabel(order),
     order.peg && `${format.words(order.peg)} peg`,
     ...present(NUMBERS).map(([name, label]) => `${label} ${format.number(order[name])}`),
     ...present(FLAGS).map(([, label]) => label),
