@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from exchange.api.v1.latency_service_pb2 import SetFairnessRequest
 from exchange.client import ClientError, Terms
 from exchange.model.reject import RejectReason
 from exchange.node.market.active_rules import ActiveRules
@@ -53,7 +54,7 @@ async def test_bad_input_account_scope_and_the_speed_bump(tmp_path):
                 await ivy.submit_order_list(orders)
         with pytest.raises(ClientError, match="2 or 3 orders, not 0"):
             await ivy.submit_order_list([])
-        await v.admin.set_fairness(speed_bump_us=100_000)
+        await v.admin.call(SetFairnessRequest(settings={"speed_bump_us": 100_000}))
         orders, start = await bracket(ivy, "a"), time.monotonic()
         assert {row.account for row in (await ivy.submit_order_list(orders)).reports} == {"ivy"}
         assert time.monotonic() - start >= 0.1

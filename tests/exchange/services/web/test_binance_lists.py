@@ -9,7 +9,7 @@ import pytest
 from exchange.client.messages import MemberLimits
 from exchange.older_rules import order_lists as lists
 from exchange.services.web.problems import Problem
-from exchange.services.web.trading import orders
+from exchange.services.web.trading import list_entry, orders
 from tests.binance_rig import ETH, crypto_venue
 from tests.exchange.services.web.test_binance_orders import ENTRY, OCO
 from tests.waiting import eventually
@@ -86,9 +86,8 @@ async def finished(rig, monkeypatch):
     await eventually(lambda: not rig.context("web").records.count(lists.NAMESPACE))
 
 
-async def test_a_list_that_was_cut_short_is_finished_or_withdrawn(
-    rules_10, rig, monkeypatch, caplog
-):
+async def test_a_list_that_was_cut_short_is_finished_or_withdrawn(rig, monkeypatch, caplog):
+    monkeypatch.setattr(list_entry, "RULES_11", 99)  # as before `cluster upgrade`
     await rig.admin.create_user("ivy", "investor", member="trader")
     ivy = await rig.key("", user="ivy", allowed_networks=["127.0.0.1/32"])
 
