@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import sys
 import time
+from contextlib import AsyncExitStack
 
 import pytest
 
+from cli.local.cluster_files import lay_out
+from cli.local.demo_setup import set_up
 from exchange.api.v1.latency_service_pb2 import SetFairnessRequest
-from exchange.client import ClientError, Terms
+from exchange.client import AsyncClient, ClientError, Terms
 from exchange.model.reject import RejectReason
 from exchange.node.market.active_rules import ActiveRules
 from tests import service_rig
@@ -79,3 +84,36 @@ async def test_a_list_and_its_retry_follow_their_symbol(tmp_path):
         await v.admin.move_symbol("ABC", "s2")
         assert (await alice.submit_order_list(orders)).poss_dup
         assert len(await alice.list_orders(live_only=True)) == 2
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+async def test_lists_in_flight_during_a_failover_are_placed_whole_and_once(tmp_path):
+    kinds = [("n1", "data"), ("n2", "data"), ("arbiter", "arbiter")]
+    nodes, processes = lay_out(tmp_path / "cluster", 0, kinds=kinds), {}
+    endpoints = ",".join(node.api for node in nodes[:2])
+    async with AsyncExitStack() as cleanup:
+        for node in nodes:
+            command = [sys.executable, "-m", "cli.exchange", "serve", "--config", node.config]
+            processes[node.name] = await asyncio.create_subprocess_exec(*command)
+            cleanup.push_async_callback(end, processes[node.name])
+        admin, alice = [
+            await cleanup.enter_async_context(AsyncClient(endpoints, timeout=60, **who))
+            for who in ({"operator": "root"}, {"member": "alice"})
+        ]
+        await set_up(admin)
+        lists = [await bracket(alice, f"n{number}") for number in range(40)]
+        first = await alice.submit_order_list(lists[0])
+        sending = [asyncio.create_task(alice.submit_order_list(one)) for one in lists[1:]]
+        await sending[0]
+        await end(processes[first.header.node])
+        outcomes = [first, *await asyncio.gather(*sending)]
+        again = [await alice.submit_order_list(one) for one in lists]
+        assert [(x.order_id, x.poss_dup) for x in again] == [(x.order_id, True) for x in outcomes]
+        assert len(await alice.list_orders(live_only=True)) == 80
+
+
+async def end(process):
+    if process.returncode is None:
+        process.kill()
+    await process.wait()
