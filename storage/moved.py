@@ -229,9 +229,12 @@ MOVED = {
     "exchange.gateway.health_service": "exchange.rpc.health_service",
     "exchange.gateway.metrics": "exchange.rpc.metrics",
     "exchange.gateway.ouch.listener:AUTO_OFFSET": "exchange.config.node_config:OUCH_OFFSET",
+    "exchange.gateway.managed_records": "exchange.rpc.managed_records",
     "exchange.gateway.policies.account_scope": "exchange.rpc.account_scope",
     "exchange.gateway.policies.approvals:REQUEST_BYTES_MAX": "exchange.rpc.held_requests",
     "exchange.gateway.policies.kyc_gate:STATUSES": "exchange.rpc.access.kyc_status",
+    "exchange.gateway.policies.sub_account_limits": "exchange.older_rules.sub_account_limits",
+    "exchange.gateway.policies.sub_account_stops": "exchange.older_rules.sub_account_stops",
     "exchange.gateway.policies:Handler Policy": "exchange.rpc.call",
     "exchange.gateway.ports": "exchange.rpc.ports",
     "exchange.gateway.reflection_service": "exchange.rpc.reflection_service",
@@ -309,6 +312,9 @@ MOVED = {
     "exchange.services.history.reading": "exchange.services.runtime.history_reading",
     "exchange.services.history.replay": "exchange.services.marketdata.replay",
     "exchange.services.history.tables": "exchange.services.runtime.history.tables",
+    "exchange.services.identity.accounts.limits:inherit_controls inherit_limits": (
+        "exchange.older_rules.new_sub_accounts"
+    ),
     "exchange.services.identity.notices.margin_calls:SUBJECTS": (
         "exchange.feeds.members.margin_alerts"
     ),

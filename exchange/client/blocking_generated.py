@@ -148,6 +148,7 @@ class BlockingCalls(LoopDriven):
     set_phase = blocking(AsyncClient.set_phase)
     set_price_protection = blocking(AsyncClient.set_price_protection)
     set_quote_protection = blocking(AsyncClient.set_quote_protection)
+    set_reduce_only = blocking(AsyncClient.set_reduce_only)
     set_runaway_limits = blocking(AsyncClient.set_runaway_limits)
     set_schedule = blocking(AsyncClient.set_schedule)
     set_trading_rules = blocking(AsyncClient.set_trading_rules)

@@ -47,6 +47,12 @@ def read_settings(read: ReadPart, after: RiskPlace, limit: int) -> RiskView:
     return view
 
 
+def stated_limits(read: Callable[[RiskPlace, int], RiskView], account_id: int) -> AccountLimits:
+    """The limits that were set on an account."""
+    rows = read(RiskPlace("account_limits", (account_id - 1, 0, 0)), 1).account_limits
+    return next((x for x in rows if x.account_id == account_id), AccountLimits(account_id))
+
+
 def account_restrictions(
     read: Callable[[RiskPlace, int], RiskView], account_id: int, first_instrument: int, limit: int
 ) -> RiskView:

@@ -28,8 +28,6 @@ from exchange.gateway.policies.approvals import Approvals
 from exchange.gateway.policies.kyc_gate import KycGate
 from exchange.gateway.policies.scale_guard import scale_guard
 from exchange.gateway.policies.shard_guard import ShardGuard
-from exchange.gateway.policies.sub_account_limits import SubAccountLimits
-from exchange.gateway.policies.sub_account_stops import SubAccountStops
 from exchange.gateway.services.access.access_servicer import AccessServicer
 from exchange.gateway.services.cluster.backup_servicer import BackupServicer
 from exchange.gateway.services.cluster.cluster_servicer import ClusterServicer
@@ -51,6 +49,8 @@ from exchange.gateway.services.runtime.runtime_servicer import RuntimeServicer
 from exchange.gateway.services.shards.shard_servicer import ShardServicer
 from exchange.gateway.services.shards.shard_transfer_servicer import ShardTransferServicer
 from exchange.gateway.session.codec_choice import build_codec
+from exchange.older_rules.sub_account_limits import SubAccountLimits
+from exchange.older_rules.sub_account_stops import SubAccountStops
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.account_scope import AccountScope

@@ -313,13 +313,14 @@ class CreateAccount(msgspec.Struct, frozen=True, gc=False):
 
 
 class UpdateAccount(msgspec.Struct, frozen=True, gc=False):
-    """Enables or disables an account; `standing` may be 0 with `independent` (`identity.py`)."""
+    """Enables or disables an account; `standing` may be 0 with another change (`identity.py`)."""
 
     account_id: int
     standing: int
     request_id: str
     operator: str
     independent: int = 0
+    reduce_only: int = 0
 
 
 class OpenSession(msgspec.Struct, frozen=True, gc=False):

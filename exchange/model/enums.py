@@ -276,6 +276,7 @@ class CancelReason(IntEnum):
     MOVED = 45
     UNFUNDED = 46
     STALE_PRICE = 47
+    ACCOUNT_REDUCE_ONLY = 52
 
 
 class Allocation(IntEnum):

@@ -70,8 +70,11 @@ SETUP: dict[str, Form] = {
         ),
     ),
     "account": Form(
-        "account MEMBER NAME [standing=active|disabled]", (2, 2), _set("standing request_id")
+        "account MEMBER NAME [standing=active|disabled] [reduce_only=yes|no]",
+        (2, 2),
+        _set("standing reduce_only request_id"),
     ),
+    "sub_account": Form("sub_account MEMBER MAIN.NAME", (2, 2)),
     "phase": Form("phase SYMBOL PHASE", (2, 2)),
     "time": Form("time +5m", (1, 1)),
 }

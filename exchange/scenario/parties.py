@@ -7,6 +7,8 @@ session is replaced by a new one at the member's next command.
 
 from __future__ import annotations
 
+import msgspec
+
 from exchange.model.command import (
     CreateAccount,
     CreateMember,
@@ -17,7 +19,10 @@ from exchange.model.command import (
 )
 from exchange.model.enums import Standing
 from exchange.model.event import AdminAccepted, AdminRejected, Event
+from exchange.model.orders.identity import LIFT_REDUCE_ONLY, SET_REDUCE_ONLY
 from exchange.model.reject import RejectReason
+from exchange.model.store.namespaces import SUB_ACCOUNTS
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames, checked
 from exchange.scenario.statement import Words
@@ -137,14 +142,31 @@ class Parties:
         return self._venue.apply(command)
 
     def set_account(self, words: Words) -> list[Event]:
-        """`account MEMBER NAME [standing=...]`."""
+        """`account MEMBER NAME [standing=...] [reduce_only=...]`."""
         member, name = words.args
         account_id = self.account_id(member, name)
-        if "standing" not in words.keys:
+        standing, change = _standing(words) if "standing" in words.keys else 0, 0
+        if text := words.keys.get("reduce_only"):
+            if text not in {"yes", "no"}:
+                raise StatementFault(f"reduce_only is yes or no, not {text!r}")
+            change = SET_REDUCE_ONLY if text == "yes" else LIFT_REDUCE_ONLY
+        if not (standing or change):
             return []
         request_id = words.keys.get("request_id", self._names.fresh_request_id())
-        command = UpdateAccount(account_id, _standing(words), request_id, OPERATOR)
+        command = UpdateAccount(account_id, standing, request_id, OPERATOR, reduce_only=change)
         return self._venue.apply(command)
+
+    def sub_account(self, words: Words) -> list[Event]:
+        """`sub_account MEMBER MAIN.NAME`."""
+        member, name = words.args
+        if not (main := name.rpartition(".")[0]):
+            raise StatementFault(f"a sub-account is named MAIN.NAME, not {name!r}")
+        main_id = self.account_id(member, main)
+        self.account_id(member, name)
+        names = [x.name for x in self._venue.engine.accounts() if x.parent_id == main_id]
+        record = SUB_ACCOUNTS, f"{member}/{main}", msgspec.json.encode([*names, name])
+        request_id = self._names.fresh_request_id()
+        return self._venue.apply(PutRecord(ANY_VERSION, *record, request_id, OPERATOR))
 
     def _learn_accounts(self) -> None:
         names = {member_id: name for name, member_id in self._members.items()}

@@ -88,6 +88,7 @@ class _Run:
             "instrument": operators.instrument,
             "member": risk.member,
             "account": parties.set_account,
+            "sub_account": parties.sub_account,
             "phase": operators.phase_setup,
             "time": operators.time,
         }

@@ -28,7 +28,7 @@ Values = dict[str, Any]
 NUMERIC = frozenset({"whole", "price", "step", "qty", "notional", "amount"})
 _NOT_SETTINGS = frozenset(
     {"instrument_id", "phase", "last_px", "last_qty", "member", "account"}
-    | {"member_id", "account_id", "accounts", "account_count"}
+    | {"member_id", "account_id", "accounts", "account_count", "main_account"}
 )
 _DERIVED = ".MarginTier.maintenance_amount"
 _CODES = frozenset(

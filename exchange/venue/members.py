@@ -14,6 +14,7 @@ from exchange.model.notation.spelling import suggestion
 from exchange.model.store.namespaces import FUNDING
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.rpc.translate.risk import account_limits_of, member_limits_of
 from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
 from exchange.venue.fields import FieldError, Values, dump, keys_of, units
@@ -66,12 +67,15 @@ def plan_account(changes: Changes, entry: Values) -> None:
         _add_account(changes, *key)
         changes.create(Stage.DEPENDENTS, "account", name, {}, partial(client.create_account, *key))
     old = state.accounts[key]
-    if "independent" in entry:
-        own = merged(old, {"independent": entry.pop("independent")})
-        if own != old:
-            changes.needs_rules_10("independent")
-        send = partial(client.set_independent, *key, own.independent)
-        changes.update("account", name, old, own, send)
+    for switch, version, send in (
+        ("independent", RULES_10, client.set_independent),
+        ("reduce_only", RULES_11, client.set_reduce_only),
+    ):
+        if switch in entry:
+            own = merged(old, {switch: entry.pop(switch)})
+            if own != old:
+                changes.needs_rules(version, switch)
+            changes.update("account", name, old, own, partial(send, *key, getattr(own, switch)))
     new = merged(old, {k: entry.pop(k) for k in keys_of(old.DESCRIPTOR) if k in entry})
     changes.update("account", name, old, new, partial(client.update_account, *key, new.standing))
     for kind in ("deposits", "positions"):

@@ -39,6 +39,7 @@ from exchange.model.versions.rules_version import (
 from exchange.model.wire.codec import encode_command
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
+from tests.fuzz.family_market import FamilyMarket, PerpetualFamilyMarket
 from tests.fuzz.identities import Identities
 from tests.fuzz.margin_market import MarginMarket
 from tests.fuzz.order_lists import OrderLists
@@ -207,6 +208,26 @@ class PerpetualCourse(AssetCourse):
     market = PerpetualMarket
 
 
+class FamilyCourse(AssetCourse):
+    """A course on a market of `family_market.py`. One in three starts under rules version 10."""
+
+    def __init__(self, seed: int, twins: Twins) -> None:
+        self.market = PerpetualFamilyMarket if seed % 3 == 1 else FamilyMarket
+        super().__init__(seed, twins)
+        self._activation = self._chance.randint(20, 400) if seed % 3 == 0 else None
+
+    def opening(self) -> list[Step]:
+        start = (EpochStarted(1, "n1"), ActivateRules(RULES_10, "start", "op"))
+        first = [Entry(START_NS, tuple(map(encode_command, start)))] if self._activation else []
+        return [*first, *super().opening()]
+
+    def entry(self) -> Entry:
+        ts_ns, records = super().entry()
+        if self._entries == self._activation:
+            records = (encode_command(ActivateRules(NEWEST_RULES, "upgrade", "op")), *records)
+        return Entry(ts_ns, records)
+
+
 class UpgradeCourse(Course):
     """A course that starts under rules version 8 and activates the newest with orders open."""
 
@@ -230,6 +251,7 @@ def run_course(
     twins = Twins(make)
     kind = AssetCourse if seed % 4 >= 2 else UpgradeCourse if seed % 8 >= 4 else Course
     kind = PerpetualCourse if seed % 13 >= 10 else MarginCourse if seed % 7 >= 5 else kind
+    kind = FamilyCourse if seed % 17 >= 15 else kind
     course = kind(seed, twins)
     lists = OrderLists(seed) if seed % 17 >= 9 else None
     steps: list[Step] = []

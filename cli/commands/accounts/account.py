@@ -59,6 +59,27 @@ def make_independent(app: App, member: str, name: str, off: bool, request_id: st
     _show(app, told.account)
 
 
+@account.command("reduce-only", cls=Verb)
+@click.argument("member")
+@click.argument("name")
+@click.option("--off", is_flag=True, help="Let it open positions again.")
+@request_id_option
+@with_app
+def reduce_only(app: App, member: str, name: str, off: bool, request_id: str | None) -> None:
+    """Let an account and its sub-accounts only reduce their positions.
+
+    Open orders that could open or increase a position are lowered or canceled.
+
+    \b
+    Example:
+      exctl account reduce-only broker ann
+    """
+    answer = app.run(
+        lambda client: client.set_reduce_only(member, name, not off, request_id=request_id)
+    )
+    _show(app, answer.account)
+
+
 @account.command("require-cash", cls=Verb)
 @click.option("--off", is_flag=True, help="New accounts have no limits until they are given some.")
 @with_app
@@ -122,7 +143,7 @@ def list_accounts(app: App, member: str) -> None:
             "account": lambda row: row.name,
             "id": lambda row: row.account_id,
             "member": lambda row: row.member,
-            "standing": lambda row: enum_name(row, "standing") + ", independent" * row.independent,
+            "standing": _standing,
         },
     )
 
@@ -182,20 +203,28 @@ def _set(app: App, member: str, name: str, standing: str, request_id: str | None
     _show(app, told.account)
 
 
+def _standing(row: Account) -> str:
+    traits = ", independent" * row.independent + ", reduce-only" * row.reduce_only
+    main = f", under {row.main_account}" if row.main_account else ""
+    return enum_name(row, "standing") + traits + main
+
+
 def _show(app: App, row: Account) -> None:
     cells = {
         "account": row.name,
         "id": row.account_id,
         "member": row.member,
-        "standing": enum_name(row, "standing") + ", independent" * row.independent,
+        "standing": _standing(row),
     }
     app.output.record(row, cells)
 
 
 def _notes(row: Portfolio, scales: Scales) -> list[str]:
-    """What few accounts have: amounts owed, and position limits that a split converted."""
+    """What few accounts have, such as amounts owed and position limits that a split converted."""
     owed = [x for x in row.balances if {x.receivable, x.payable} - {"", "0"}]
     return [
+        *["reduce-only"] * row.reduce_only,
+        *[f"credit limit on each shard: {row.credit_share}"] * bool(row.credit_share),
         *(f"{x.currency}: receivable {x.receivable}, payable {x.payable}" for x in owed),
         *(
             f"{held.symbol}: position limit {scales[held.symbol].qty(held.max_position):f}"

@@ -81,6 +81,8 @@ def show(app: App, member: str | None) -> None:
     def used(name: str) -> Any:
         def cell(row: Any) -> str:
             most = getattr(row.limits, f"max_{name}")
+            if share := getattr(row.share, f"max_{name}"):
+                most = f"{share} (venue: {most})"
             return f"{getattr(row, name)} of {most}" if most else ""
 
         return cell

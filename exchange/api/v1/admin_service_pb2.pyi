@@ -29,18 +29,22 @@ class Member(_message.Message):
     def __init__(self, member_id: _Optional[int] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., accounts: _Optional[_Iterable[_Union[Account, _Mapping]]] = ..., account_count: _Optional[int] = ..., lei: _Optional[str] = ...) -> None: ...
 
 class Account(_message.Message):
-    __slots__ = ("account_id", "member", "name", "standing", "independent")
+    __slots__ = ("account_id", "member", "name", "standing", "independent", "main_account", "reduce_only")
     ACCOUNT_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     STANDING_FIELD_NUMBER: _ClassVar[int]
     INDEPENDENT_FIELD_NUMBER: _ClassVar[int]
+    MAIN_ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
     account_id: int
     member: str
     name: str
     standing: _common_pb2.Standing
     independent: bool
-    def __init__(self, account_id: _Optional[int] = ..., member: _Optional[str] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ...) -> None: ...
+    main_account: str
+    reduce_only: bool
+    def __init__(self, account_id: _Optional[int] = ..., member: _Optional[str] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ..., main_account: _Optional[str] = ..., reduce_only: _Optional[bool] = ...) -> None: ...
 
 class KillTarget(_message.Message):
     __slots__ = ("scope", "member", "account", "symbol", "session_id")
@@ -245,18 +249,20 @@ class CreateAccountResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., account: _Optional[_Union[Account, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class UpdateAccountRequest(_message.Message):
-    __slots__ = ("request_id", "member", "account", "standing", "independent")
+    __slots__ = ("request_id", "member", "account", "standing", "independent", "reduce_only")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     STANDING_FIELD_NUMBER: _ClassVar[int]
     INDEPENDENT_FIELD_NUMBER: _ClassVar[int]
+    REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     member: str
     account: str
     standing: _common_pb2.Standing
     independent: bool
-    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ...) -> None: ...
+    reduce_only: bool
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ..., reduce_only: _Optional[bool] = ...) -> None: ...
 
 class UpdateAccountResponse(_message.Message):
     __slots__ = ("header", "account", "poss_dup")

@@ -230,7 +230,7 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def UpdateAccount(self, request, context):
-        """Enables or disables an account, or changes whether it is independent.
+        """Enables or disables an account, or changes whether it is independent or reduce-only.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

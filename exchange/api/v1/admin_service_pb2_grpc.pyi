@@ -57,7 +57,7 @@ class AdminServiceStub:
     CreateAccount: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.CreateAccountRequest, _admin_service_pb2.CreateAccountResponse]
     """Adds an account to a member."""
     UpdateAccount: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateAccountRequest, _admin_service_pb2.UpdateAccountResponse]
-    """Enables or disables an account, or changes whether it is independent."""
+    """Enables or disables an account, or changes whether it is independent or reduce-only."""
     ListAccounts: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ListAccountsRequest, _admin_service_pb2.ListAccountsResponse]
     """Lists accounts, of a member or of all."""
     OpenSession: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.OpenSessionRequest, _admin_service_pb2.OpenSessionResponse]
@@ -113,7 +113,7 @@ class AdminServiceAsyncStub(AdminServiceStub):
     CreateAccount: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.CreateAccountRequest, _admin_service_pb2.CreateAccountResponse]  # type: ignore[assignment]
     """Adds an account to a member."""
     UpdateAccount: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.UpdateAccountRequest, _admin_service_pb2.UpdateAccountResponse]  # type: ignore[assignment]
-    """Enables or disables an account, or changes whether it is independent."""
+    """Enables or disables an account, or changes whether it is independent or reduce-only."""
     ListAccounts: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ListAccountsRequest, _admin_service_pb2.ListAccountsResponse]  # type: ignore[assignment]
     """Lists accounts, of a member or of all."""
     OpenSession: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.OpenSessionRequest, _admin_service_pb2.OpenSessionResponse]  # type: ignore[assignment]
@@ -226,7 +226,7 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.UpdateAccountRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.UpdateAccountResponse, _abc.Awaitable[_admin_service_pb2.UpdateAccountResponse]]:
-        """Enables or disables an account, or changes whether it is independent."""
+        """Enables or disables an account, or changes whether it is independent or reduce-only."""
 
     @_abc_1.abstractmethod
     def ListAccounts(

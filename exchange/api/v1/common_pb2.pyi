@@ -198,6 +198,7 @@ class CancelReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CANCEL_REASON_MOVED: _ClassVar[CancelReason]
     CANCEL_REASON_UNFUNDED: _ClassVar[CancelReason]
     CANCEL_REASON_STALE_PRICE: _ClassVar[CancelReason]
+    CANCEL_REASON_ACCOUNT_REDUCE_ONLY: _ClassVar[CancelReason]
 
 class BreakerScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -304,6 +305,7 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_BELOW_MIN_ORDER_NOTIONAL: _ClassVar[RejectReason]
     REJECT_REASON_SHORT_SALE_NOT_MARKED: _ClassVar[RejectReason]
     REJECT_REASON_QUOTES_FROZEN: _ClassVar[RejectReason]
+    REJECT_REASON_ACCOUNT_REDUCE_ONLY: _ClassVar[RejectReason]
     REJECT_REASON_EXCHANGE_CLOSED: _ClassVar[RejectReason]
     REJECT_REASON_INSTRUMENT_HALTED: _ClassVar[RejectReason]
     REJECT_REASON_PHASE_NOT_SUPPORTED: _ClassVar[RejectReason]
@@ -528,6 +530,7 @@ CANCEL_REASON_QUOTE_PROTECTION: CancelReason
 CANCEL_REASON_MOVED: CancelReason
 CANCEL_REASON_UNFUNDED: CancelReason
 CANCEL_REASON_STALE_PRICE: CancelReason
+CANCEL_REASON_ACCOUNT_REDUCE_ONLY: CancelReason
 BREAKER_SCOPE_UNSPECIFIED: BreakerScope
 BREAKER_SCOPE_NONE: BreakerScope
 BREAKER_SCOPE_INSTRUMENT: BreakerScope
@@ -622,6 +625,7 @@ REJECT_REASON_DAY_TRADE_LIMIT_REACHED: RejectReason
 REJECT_REASON_BELOW_MIN_ORDER_NOTIONAL: RejectReason
 REJECT_REASON_SHORT_SALE_NOT_MARKED: RejectReason
 REJECT_REASON_QUOTES_FROZEN: RejectReason
+REJECT_REASON_ACCOUNT_REDUCE_ONLY: RejectReason
 REJECT_REASON_EXCHANGE_CLOSED: RejectReason
 REJECT_REASON_INSTRUMENT_HALTED: RejectReason
 REJECT_REASON_PHASE_NOT_SUPPORTED: RejectReason

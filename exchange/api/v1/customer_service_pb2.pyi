@@ -296,7 +296,7 @@ class SwitchAccountResponse(_message.Message):
     def __init__(self, session: _Optional[_Union[_identity_service_pb2.Session, _Mapping]] = ...) -> None: ...
 
 class OwnAccount(_message.Message):
-    __slots__ = ("name", "main_account", "active", "kyc_status", "cash", "max_order_notional", "credit_limit", "max_position_display", "has_profile")
+    __slots__ = ("name", "main_account", "active", "kyc_status", "cash", "max_order_notional", "credit_limit", "max_position_display", "has_profile", "reduce_only")
     class CashEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -313,6 +313,7 @@ class OwnAccount(_message.Message):
     CREDIT_LIMIT_FIELD_NUMBER: _ClassVar[int]
     MAX_POSITION_DISPLAY_FIELD_NUMBER: _ClassVar[int]
     HAS_PROFILE_FIELD_NUMBER: _ClassVar[int]
+    REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
     name: str
     main_account: str
     active: bool
@@ -322,4 +323,5 @@ class OwnAccount(_message.Message):
     credit_limit: str
     max_position_display: str
     has_profile: bool
-    def __init__(self, name: _Optional[str] = ..., main_account: _Optional[str] = ..., active: _Optional[bool] = ..., kyc_status: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., max_order_notional: _Optional[str] = ..., credit_limit: _Optional[str] = ..., max_position_display: _Optional[str] = ..., has_profile: _Optional[bool] = ...) -> None: ...
+    reduce_only: bool
+    def __init__(self, name: _Optional[str] = ..., main_account: _Optional[str] = ..., active: _Optional[bool] = ..., kyc_status: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., max_order_notional: _Optional[str] = ..., credit_limit: _Optional[str] = ..., max_position_display: _Optional[str] = ..., has_profile: _Optional[bool] = ..., reduce_only: _Optional[bool] = ...) -> None: ...

@@ -190,20 +190,26 @@ class Holding(_message.Message):
     def __init__(self, symbol: _Optional[str] = ..., qty: _Optional[int] = ..., cost: _Optional[str] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ..., mark_px: _Optional[int] = ..., open_buy_qty: _Optional[int] = ..., open_sell_qty: _Optional[int] = ..., currency: _Optional[str] = ..., market_value: _Optional[str] = ..., average_px: _Optional[int] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., max_position: _Optional[int] = ...) -> None: ...
 
 class Portfolio(_message.Message):
-    __slots__ = ("member", "account", "limits", "balances", "holdings", "day_trades")
+    __slots__ = ("member", "account", "limits", "balances", "holdings", "day_trades", "own_limits", "reduce_only", "credit_share")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     BALANCES_FIELD_NUMBER: _ClassVar[int]
     HOLDINGS_FIELD_NUMBER: _ClassVar[int]
     DAY_TRADES_FIELD_NUMBER: _ClassVar[int]
+    OWN_LIMITS_FIELD_NUMBER: _ClassVar[int]
+    REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    CREDIT_SHARE_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     limits: AccountLimits
     balances: _containers.RepeatedCompositeFieldContainer[Balance]
     holdings: _containers.RepeatedCompositeFieldContainer[Holding]
     day_trades: int
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., limits: _Optional[_Union[AccountLimits, _Mapping]] = ..., balances: _Optional[_Iterable[_Union[Balance, _Mapping]]] = ..., holdings: _Optional[_Iterable[_Union[Holding, _Mapping]]] = ..., day_trades: _Optional[int] = ...) -> None: ...
+    own_limits: AccountLimits
+    reduce_only: bool
+    credit_share: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., limits: _Optional[_Union[AccountLimits, _Mapping]] = ..., balances: _Optional[_Iterable[_Union[Balance, _Mapping]]] = ..., holdings: _Optional[_Iterable[_Union[Holding, _Mapping]]] = ..., day_trades: _Optional[int] = ..., own_limits: _Optional[_Union[AccountLimits, _Mapping]] = ..., reduce_only: _Optional[bool] = ..., credit_share: _Optional[str] = ...) -> None: ...
 
 class SetAccountLimitsRequest(_message.Message):
     __slots__ = ("request_id", "member", "account", "limits")

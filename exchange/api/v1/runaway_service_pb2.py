@@ -27,7 +27,7 @@ from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runaway_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc1\x01\n\rRunawayLimits\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x10\n\x08\x63urrency\x18\x03 \x01(\t\x12\x11\n\twindow_ns\x18\x04 \x01(\x04\x12\x10\n\x08max_loss\x18\x05 \x01(\t\x12\x14\n\x0cmax_notional\x18\x06 \x01(\t\x12\x16\n\x0emax_executions\x18\x07 \x01(\x04\x12\x16\n\x0emax_rejections\x18\x08 \x01(\x04\x12\x12\n\nwarning_bp\x18\t \x01(\r\"\xd6\x01\n\rRunawayStatus\x12.\n\x06limits\x18\x01 \x01(\x0b\x32\x1e.exchange.api.v1.RunawayLimits\x12\r\n\x05shard\x18\x02 \x01(\t\x12.\n\nwindow_end\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04loss\x18\x04 \x01(\t\x12\x10\n\x08notional\x18\x05 \x01(\t\x12\x12\n\nexecutions\x18\x06 \x01(\x04\x12\x12\n\nrejections\x18\x07 \x01(\x04\x12\x0e\n\x06killed\x18\x08 \x01(\x08\"\xab\x01\n\nRiskNotice\x12\x0b\n\x03seq\x18\x01 \x01(\x04\x12\x31\n\rtransact_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0e\n\x06member\x18\x04 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x05 \x01(\t\x12\x0c\n\x04text\x18\x06 \x01(\t\x12\x0e\n\x06symbol\x18\x07 \x01(\t\x12\x10\n\x08order_id\x18\x08 \x01(\x04\"]\n\x17SetRunawayLimitsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12.\n\x06limits\x18\x02 \x01(\x0b\x32\x1e.exchange.api.v1.RunawayLimits\"]\n\x18SetRunawayLimitsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"b\n\x18ListRunawayLimitsRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"\x97\x01\n\x19ListRunawayLimitsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08statuses\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.RunawayStatus\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t\"`\n\x16ListRiskNoticesRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"\x91\x01\n\x17ListRiskNoticesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x07notices\x18\x02 \x03(\x0b\x32\x1b.exchange.api.v1.RiskNotice\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t2\xd4\x04\n\x0eRunawayService\x12\xab\x01\n\x10SetRunawayLimits\x12(.exchange.api.v1.SetRunawayLimitsRequest\x1a).exchange.api.v1.SetRunawayLimitsResponse\"B\xca\xf3\x18\x10\n\x0crisk_control\x10\x04\xd2\xf3\x18*set_runaway_limits(limits, *, request_id?)\x12\xc8\x01\n\x11ListRunawayLimits\x12).exchange.api.v1.ListRunawayLimitsRequest\x1a*.exchange.api.v1.ListRunawayLimitsResponse\"\\\xca\xf3\x18\'\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x13GET /runaway-limits\xd2\xf3\x18-runaway_limits(member?, account?) -> statuses\x12\xc8\x01\n\x0fListRiskNotices\x12\'.exchange.api.v1.ListRiskNoticesRequest\x1a(.exchange.api.v1.ListRiskNoticesResponse\"b\xca\xf3\x18%\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x11GET /risk-notices\xd2\xf3\x18\x35risk_notices(member?, account?, *, limit?) -> noticesb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runaway_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc1\x01\n\rRunawayLimits\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x10\n\x08\x63urrency\x18\x03 \x01(\t\x12\x11\n\twindow_ns\x18\x04 \x01(\x04\x12\x10\n\x08max_loss\x18\x05 \x01(\t\x12\x14\n\x0cmax_notional\x18\x06 \x01(\t\x12\x16\n\x0emax_executions\x18\x07 \x01(\x04\x12\x16\n\x0emax_rejections\x18\x08 \x01(\x04\x12\x12\n\nwarning_bp\x18\t \x01(\r\"\x85\x02\n\rRunawayStatus\x12.\n\x06limits\x18\x01 \x01(\x0b\x32\x1e.exchange.api.v1.RunawayLimits\x12\r\n\x05shard\x18\x02 \x01(\t\x12.\n\nwindow_end\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04loss\x18\x04 \x01(\t\x12\x10\n\x08notional\x18\x05 \x01(\t\x12\x12\n\nexecutions\x18\x06 \x01(\x04\x12\x12\n\nrejections\x18\x07 \x01(\x04\x12\x0e\n\x06killed\x18\x08 \x01(\x08\x12-\n\x05share\x18\t \x01(\x0b\x32\x1e.exchange.api.v1.RunawayLimits\"\xab\x01\n\nRiskNotice\x12\x0b\n\x03seq\x18\x01 \x01(\x04\x12\x31\n\rtransact_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0e\n\x06member\x18\x04 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x05 \x01(\t\x12\x0c\n\x04text\x18\x06 \x01(\t\x12\x0e\n\x06symbol\x18\x07 \x01(\t\x12\x10\n\x08order_id\x18\x08 \x01(\x04\"]\n\x17SetRunawayLimitsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12.\n\x06limits\x18\x02 \x01(\x0b\x32\x1e.exchange.api.v1.RunawayLimits\"]\n\x18SetRunawayLimitsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"b\n\x18ListRunawayLimitsRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"\x97\x01\n\x19ListRunawayLimitsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08statuses\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.RunawayStatus\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t\"`\n\x16ListRiskNoticesRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x11\n\tpage_size\x18\x03 \x01(\r\x12\x12\n\npage_token\x18\x04 \x01(\t\"\x91\x01\n\x17ListRiskNoticesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x07notices\x18\x02 \x03(\x0b\x32\x1b.exchange.api.v1.RiskNotice\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t2\xd4\x04\n\x0eRunawayService\x12\xab\x01\n\x10SetRunawayLimits\x12(.exchange.api.v1.SetRunawayLimitsRequest\x1a).exchange.api.v1.SetRunawayLimitsResponse\"B\xca\xf3\x18\x10\n\x0crisk_control\x10\x04\xd2\xf3\x18*set_runaway_limits(limits, *, request_id?)\x12\xc8\x01\n\x11ListRunawayLimits\x12).exchange.api.v1.ListRunawayLimitsRequest\x1a*.exchange.api.v1.ListRunawayLimitsResponse\"\\\xca\xf3\x18\'\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x13GET /runaway-limits\xd2\xf3\x18-runaway_limits(member?, account?) -> statuses\x12\xc8\x01\n\x0fListRiskNotices\x12\'.exchange.api.v1.ListRiskNoticesRequest\x1a(.exchange.api.v1.ListRiskNoticesResponse\"b\xca\xf3\x18%\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x11GET /risk-notices\xd2\xf3\x18\x35risk_notices(member?, account?, *, limit?) -> noticesb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -43,21 +43,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_RUNAWAYLIMITS']._serialized_start=153
   _globals['_RUNAWAYLIMITS']._serialized_end=346
   _globals['_RUNAWAYSTATUS']._serialized_start=349
-  _globals['_RUNAWAYSTATUS']._serialized_end=563
-  _globals['_RISKNOTICE']._serialized_start=566
-  _globals['_RISKNOTICE']._serialized_end=737
-  _globals['_SETRUNAWAYLIMITSREQUEST']._serialized_start=739
-  _globals['_SETRUNAWAYLIMITSREQUEST']._serialized_end=832
-  _globals['_SETRUNAWAYLIMITSRESPONSE']._serialized_start=834
-  _globals['_SETRUNAWAYLIMITSRESPONSE']._serialized_end=927
-  _globals['_LISTRUNAWAYLIMITSREQUEST']._serialized_start=929
-  _globals['_LISTRUNAWAYLIMITSREQUEST']._serialized_end=1027
-  _globals['_LISTRUNAWAYLIMITSRESPONSE']._serialized_start=1030
-  _globals['_LISTRUNAWAYLIMITSRESPONSE']._serialized_end=1181
-  _globals['_LISTRISKNOTICESREQUEST']._serialized_start=1183
-  _globals['_LISTRISKNOTICESREQUEST']._serialized_end=1279
-  _globals['_LISTRISKNOTICESRESPONSE']._serialized_start=1282
-  _globals['_LISTRISKNOTICESRESPONSE']._serialized_end=1427
-  _globals['_RUNAWAYSERVICE']._serialized_start=1430
-  _globals['_RUNAWAYSERVICE']._serialized_end=2026
+  _globals['_RUNAWAYSTATUS']._serialized_end=610
+  _globals['_RISKNOTICE']._serialized_start=613
+  _globals['_RISKNOTICE']._serialized_end=784
+  _globals['_SETRUNAWAYLIMITSREQUEST']._serialized_start=786
+  _globals['_SETRUNAWAYLIMITSREQUEST']._serialized_end=879
+  _globals['_SETRUNAWAYLIMITSRESPONSE']._serialized_start=881
+  _globals['_SETRUNAWAYLIMITSRESPONSE']._serialized_end=974
+  _globals['_LISTRUNAWAYLIMITSREQUEST']._serialized_start=976
+  _globals['_LISTRUNAWAYLIMITSREQUEST']._serialized_end=1074
+  _globals['_LISTRUNAWAYLIMITSRESPONSE']._serialized_start=1077
+  _globals['_LISTRUNAWAYLIMITSRESPONSE']._serialized_end=1228
+  _globals['_LISTRISKNOTICESREQUEST']._serialized_start=1230
+  _globals['_LISTRISKNOTICESREQUEST']._serialized_end=1326
+  _globals['_LISTRISKNOTICESRESPONSE']._serialized_start=1329
+  _globals['_LISTRISKNOTICESRESPONSE']._serialized_end=1474
+  _globals['_RUNAWAYSERVICE']._serialized_start=1477
+  _globals['_RUNAWAYSERVICE']._serialized_end=2073
 # @@protoc_insertion_point(module_scope)

@@ -34,7 +34,7 @@ class RunawayLimits(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., currency: _Optional[str] = ..., window_ns: _Optional[int] = ..., max_loss: _Optional[str] = ..., max_notional: _Optional[str] = ..., max_executions: _Optional[int] = ..., max_rejections: _Optional[int] = ..., warning_bp: _Optional[int] = ...) -> None: ...
 
 class RunawayStatus(_message.Message):
-    __slots__ = ("limits", "shard", "window_end", "loss", "notional", "executions", "rejections", "killed")
+    __slots__ = ("limits", "shard", "window_end", "loss", "notional", "executions", "rejections", "killed", "share")
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
     WINDOW_END_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,7 @@ class RunawayStatus(_message.Message):
     EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
     REJECTIONS_FIELD_NUMBER: _ClassVar[int]
     KILLED_FIELD_NUMBER: _ClassVar[int]
+    SHARE_FIELD_NUMBER: _ClassVar[int]
     limits: RunawayLimits
     shard: str
     window_end: _timestamp_pb2.Timestamp
@@ -51,7 +52,8 @@ class RunawayStatus(_message.Message):
     executions: int
     rejections: int
     killed: bool
-    def __init__(self, limits: _Optional[_Union[RunawayLimits, _Mapping]] = ..., shard: _Optional[str] = ..., window_end: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., loss: _Optional[str] = ..., notional: _Optional[str] = ..., executions: _Optional[int] = ..., rejections: _Optional[int] = ..., killed: _Optional[bool] = ...) -> None: ...
+    share: RunawayLimits
+    def __init__(self, limits: _Optional[_Union[RunawayLimits, _Mapping]] = ..., shard: _Optional[str] = ..., window_end: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., loss: _Optional[str] = ..., notional: _Optional[str] = ..., executions: _Optional[int] = ..., rejections: _Optional[int] = ..., killed: _Optional[bool] = ..., share: _Optional[_Union[RunawayLimits, _Mapping]] = ...) -> None: ...
 
 class RiskNotice(_message.Message):
     __slots__ = ("seq", "transact_time", "kind", "member", "account", "text", "symbol", "order_id")

@@ -316,6 +316,23 @@ class PlainCalls(ReferenceDataCalls):
         )
         return cast("admin_service_pb2.UpdateAccountResponse", await self.call(request))
 
+    async def set_reduce_only(
+        self,
+        member: str,
+        account: str,
+        reduce_only: bool = True,
+        *,
+        request_id: str | None = None,
+    ) -> admin_service_pb2.UpdateAccountResponse:
+        """Let an account and its sub-accounts only reduce their positions, or end that."""
+        request = admin_service_pb2.UpdateAccountRequest(
+            member=member,
+            account=account,
+            reduce_only=reduce_only,
+            request_id=request_id,
+        )
+        return cast("admin_service_pb2.UpdateAccountResponse", await self.call(request))
+
     async def list_accounts(
         self,
         member: str = "",

@@ -30,9 +30,9 @@ from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECE
 from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
-from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.namespaces import INHERITED, MAP, POLICIES, SUB_ACCOUNTS
 from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
-from exchange.model.venue.editions import PROTECTING_EDITIONS
+from exchange.model.venue.editions import DIVIDING_EDITIONS, PROTECTING_EDITIONS
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
@@ -94,6 +94,8 @@ _CONSTANTS = {
     "kRunMax": RUN_MAX,
     "kEarlierIdsMax": identity.EARLIER_IDS_MAX,
     "kMakeIndependent": identity.MAKE_INDEPENDENT,
+    "kSetReduceOnly": identity.SET_REDUCE_ONLY,
+    "kLiftReduceOnly": identity.LIFT_REDUCE_ONLY,
     "kMakeShared": identity.MAKE_SHARED,
     "kTradesPerEvent": TRADES_PER_EVENT,
     "kManyRequests": MANY_REQUESTS,
@@ -189,10 +191,16 @@ def generate() -> str:
 
 
 def _editions() -> str:
-    values = ", ".join(f'R"({value.decode()})"' for value in PROTECTING_EDITIONS)
+    values, dividing = (
+        ", ".join(f'R"({value.decode()})"' for value in editions)
+        for editions in (PROTECTING_EDITIONS, DIVIDING_EDITIONS)
+    )
     return (
         f'inline constexpr std::string_view kPolicies = "{POLICIES}", kEditionKey = "{EDITION}";\n'
         f"inline constexpr std::string_view kProtectingEditions[] = {{{values}}};\n"
+        f"inline constexpr std::string_view kDividingEditions[] = {{{dividing}}};\n"
+        f'inline constexpr std::string_view kShardMap = "{MAP}", kSubAccounts = "{SUB_ACCOUNTS}", '
+        f'kInherited = "{INHERITED}";\n'
     )
 
 

@@ -91,6 +91,7 @@ from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.margin_terms import MARGIN_RULES
 from exchange.engine.reference.risk.price_guard import GUARD_RULES
+from exchange.engine.reference.risk.reduce_only_accounts import fit_accounts
 from exchange.engine.reference.risk.restrict import RESTRICT_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
 from exchange.engine.reference.risk.runaway import RUNAWAY_RULES
@@ -129,6 +130,7 @@ from exchange.model.event import CommandIgnored
 from exchange.model.layout import CodecError
 from exchange.model.market.instrument import Account, Member
 from exchange.model.market.trading_rules import ScheduleStep, TradingRules
+from exchange.model.money.margin import SetMarks
 from exchange.model.money.transfer import ObligationChanged
 from exchange.model.orders.retirement import RecallOrder, RecallTrade
 from exchange.model.orders.trade_record import TradeRecord
@@ -320,6 +322,8 @@ class ReferenceEngine:
             start_under(self._state, command)
         else:
             carry_out(self._state, out, command, origin, _ADMIN_RULES[kind], owner=OPERATORS)
+            if kind is not SetMarks:
+                fit_accounts(self._state, out)
 
     def snapshot(self) -> bytes:
         """The whole state, canonically encoded (`canonical.py`)."""

@@ -46,6 +46,7 @@ from exchange.model.enums import (
     OrdType,
     Phase,
     Side,
+    Standing,
     TimeInForce,
 )
 from exchange.model.market.dark import is_dark
@@ -258,6 +259,7 @@ class State:
         self.member_ids: dict[str, int] = {}
         self.accounts: dict[int, Account] = {}
         self.account_ids: dict[tuple[int, str], int] = {}
+        self.sub_accounts: dict[int, set[int]] = {}  # by main account
         self.sessions: dict[int, Session] = {}
         self.kill_switches: dict[tuple[int, int], KillSwitchView] = {}
         self.orders: dict[int, Order] = {}
@@ -379,6 +381,26 @@ class State:
         """Add an account or its new standing."""
         self.accounts[account.account_id] = account
         self.account_ids[account.member_id, account.name] = account.account_id
+        if account.parent_id:
+            self.sub_accounts.setdefault(account.parent_id, set()).add(account.account_id)
+
+    def covered_by(self, account_id: int) -> list[int]:
+        """An account, then its sub-accounts by id."""
+        return [account_id, *sorted(self.sub_accounts.get(account_id, ()))]
+
+    def main_account(self, account_id: int) -> Account:
+        """The parent of a sub-account; any other account itself."""
+        return self.accounts[self.accounts[account_id].parent_id or account_id]
+
+    def relatives(self, account_id: int) -> list[int]:
+        """The other accounts of a family: a main account with its sub-accounts."""
+        family = self.covered_by(self.main_account(account_id).account_id)
+        return [other for other in family if other != account_id]
+
+    def is_disabled(self, account_id: int) -> bool:
+        """Whether an account or its main account is disabled."""
+        standings = self.accounts[account_id].standing, self.main_account(account_id).standing
+        return Standing.DISABLED in standings
 
     def add_order(self, order: Order) -> None:
         """Take in an accepted order; it does not rest yet."""
@@ -462,6 +484,8 @@ class State:
         """Make two live orders an OCO (R3.3)."""
         order.linked_id, other.linked_id = other.order_id, order.order_id
         self.note_pair(order)
+        if order.account_id in self.risk.reducing:  # a pair counts as reduce-only only if both are
+            self.moved.add((order.account_id, order.instrument_id))
         self.reserve(order)
 
     def note_pair(self, order: Order) -> None:

@@ -15,7 +15,7 @@ from exchange.feeds.refdata.records import Record, Records
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import AssetClass, KillScope, Phase
+from exchange.model.enums import AssetClass, KillScope, Phase, Standing
 from exchange.model.event import (
     AccountChanged,
     InstrumentChanged,
@@ -42,9 +42,9 @@ from exchange.model.store.namespaces import (
     SHARED_NAMESPACES,
 )
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, implied_edition
+from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, default_of, implied_edition
 from exchange.model.venue.venue_settings import EDITION
-from exchange.model.versions.rules_version import NEWEST_RULES, RulesActivated
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_11, RulesActivated
 
 _RISK_SETTINGS = (
     AccountLimitsChanged,
@@ -102,6 +102,12 @@ class Directory:
         if self.records.version(POLICIES, EDITION):
             return self.named_edition or NEWEST_EDITION
         return implied_edition(self.rules_version)
+
+    @property
+    def limit_shares(self) -> int:
+        """Among how many shards a limit is divided (R8.15)."""
+        edition = self.named_edition if self.rules_version >= RULES_11 else ""
+        return self.shards.count or 1 if edition and default_of(edition, "venue_wide_limits") else 1
 
     def load(self, engine: Engine) -> None:
         """Take over everything the engine knows; used once, at start."""
@@ -266,6 +272,15 @@ class Directory:
         """The account with this id."""
         return self._accounts.get(account_id)
 
+    def main_account(self, account: Account) -> Account:
+        """The parent of a sub-account; any other account itself."""
+        return self.account(account.parent_id) or account
+
+    def standing_of(self, account: Account) -> int:
+        """The standing in force: a disabled main account disables its sub-accounts."""
+        is_active = account.standing == Standing.ACTIVE
+        return self.main_account(account).standing if is_active else account.standing
+
     def account_by_name(self, member_id: int, name: str) -> Account | None:
         """The member's account with this name; "" names its first one."""
         if not name:
@@ -287,6 +302,9 @@ class Directory:
 
     def is_killed(self, scope: int, target_id: int) -> bool:
         """Whether this kill switch is engaged."""
+        account = self.account(target_id) if scope == KillScope.ACCOUNT else None
+        if account and (scope, account.parent_id) in self._kill_switches:
+            return True
         return (scope, target_id) in self._kill_switches
 
     def target_names(self, scope: int, target_id: int) -> tuple[str, str]:

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.policies.approval_sentences import sentence
 from exchange.model.store.namespaces import APPROVALS, POLICIES
 from exchange.model.store.shards import MIRROR
@@ -33,6 +32,7 @@ from exchange.rpc.held_requests import (
     is_staff_request,
     waits,
 )
+from exchange.rpc.managed_records import record_page, write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.header import response_header

@@ -13,7 +13,6 @@ from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest, UpdateAccountResponse
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.gateway.managed_records import write_record
 from exchange.gateway.policies.new_accounts import is_cash_only, set_cash_only
 from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
@@ -31,6 +30,7 @@ from exchange.rpc.access.kyc_status import (
 from exchange.rpc.access.sub_accounts import sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.header import response_header
@@ -149,7 +149,8 @@ class KycGate:
                     raise _blocked(request, status, "be enabled")
                 account = find_account(self._directory, request.member, request.account)
                 await write_record(self._core, call, GATES, str(account.account_id), Gate(status))
-                if account.standing == Standing.DISABLED:  # the engine would refuse a non-change
+                sets_more = request.HasField("reduce_only")
+                if account.standing == Standing.DISABLED and not sets_more:  # else NO_CHANGE
                     response = UpdateAccountResponse(header=response_header(self._core))
                     shown = response.account
                     shown.account_id, shown.standing = account.account_id, request.standing

@@ -6,7 +6,6 @@ import secrets
 
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.directory import Directory
-from exchange.gateway.managed_records import write_record
 from exchange.model.command import UpdateAccount
 from exchange.model.market.instrument import Account
 from exchange.model.orders.identity import MAKE_INDEPENDENT
@@ -16,6 +15,7 @@ from exchange.model.venue.venue_settings import CASH_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused
 

@@ -34,6 +34,7 @@ from exchange.model.store.shards import (
     PINNED,
     STALE_DIRECTORY,
     Control,
+    kill_key,
 )
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.access.permissions import Permission, require
@@ -247,7 +248,7 @@ def _kill_scope(request: Any) -> str:
     target = request.target
     if target.scope in {KillScope.SESSION, KillScope.INSTRUMENT}:
         return ""
-    return f"kill/{target.scope}/{target.member}/{target.account}"
+    return kill_key(target.scope, target.member, target.account)
 
 
 _SCOPES: dict[str, Callable[[Any], str]] = {

@@ -327,6 +327,8 @@ class Account(msgspec.Struct, frozen=True, gc=False):
     """Where positions are kept; belongs to exactly one member.
 
     `independent` 1: it has its own client order ids, self-trade scope and order rate (R10.3).
+    `parent_id`: the main account of a sub-account, else 0 (R8.14).
+    `reduce_only` 1: it and its sub-accounts can only reduce their positions (R9.6).
     """
 
     account_id: int
@@ -334,3 +336,5 @@ class Account(msgspec.Struct, frozen=True, gc=False):
     name: str
     standing: int = Standing.ACTIVE
     independent: int = 0
+    parent_id: int = 0
+    reduce_only: int = 0

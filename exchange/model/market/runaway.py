@@ -11,6 +11,8 @@ from exchange.model.market.instrument import CURRENCY_PATTERN
 from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.units import NOTIONAL_MAX, NS_PER_S
 
+RUNAWAY_OPERATOR = "runaway-protection"
+"""The operator of a kill switch that a limit engaged."""
 WARNING_BP = 8_000
 RUNAWAY_WINDOW_MAX_NS = 7 * 24 * 3_600 * NS_PER_S
 

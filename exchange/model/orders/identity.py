@@ -19,6 +19,9 @@ AMBIGUOUS: Final = -1
 MAKE_INDEPENDENT: Final = 1
 MAKE_SHARED: Final = 2
 """Values of `UpdateAccount.independent`; 0 keeps it."""
+SET_REDUCE_ONLY: Final = 1
+LIFT_REDUCE_ONLY: Final = 2
+"""Values of `UpdateAccount.reduce_only`; 0 keeps it."""
 
 REUSE_ID: Final = 1 << 15
 """In a new order's flags: it may take over a spent id (R10.5). The order does not keep the bit."""

@@ -57,6 +57,11 @@ class Control(msgspec.Struct, frozen=True):
     ts_ns: int
 
 
+def kill_key(scope: int, member: str, account: str) -> str:
+    """In CONTROLS: the key of the last command for a kill switch."""
+    return f"kill/{scope}/{member}/{account}"
+
+
 def id_base(number: int) -> int:
     """The order and trade ids of a shard start above this."""
     return number << ID_BITS
@@ -65,3 +70,8 @@ def id_base(number: int) -> int:
 def shard_number(order_or_trade_id: int) -> int:
     """The number of the shard that issued an id."""
     return order_or_trade_id >> ID_BITS
+
+
+def shard_share(limit: int, shares: int) -> int:
+    """One shard's share of a limit (R8.15). It is at least 1, because 0 means no limit."""
+    return limit and max(limit // shares, 1)

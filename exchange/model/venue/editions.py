@@ -39,6 +39,9 @@ DEFAULTS: Final = {
     "price_protection": Default(
         _FROM_04, "an incoming order trades within 10 % of the valuation price"
     ),
+    "venue_wide_limits": Default(
+        _FROM_04, "shards divide credit limits, order rates and runaway limits among them"
+    ),
     "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
     "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),
     "binance_checks_stops": Default(
@@ -88,10 +91,14 @@ def default_of(edition: str, key: str) -> Value:
     return DEFAULTS[key].values[EDITIONS.index(edition)]
 
 
-PROTECTING_EDITIONS: Final = tuple(
-    f'"{name}"'.encode() for name in EDITIONS if default_of(name, "price_protection")
-)
+def _records_with(key: str) -> tuple[bytes, ...]:
+    return tuple(f'"{name}"'.encode() for name in EDITIONS if default_of(name, key))
+
+
+PROTECTING_EDITIONS: Final = _records_with("price_protection")
 """The values of the edition's record under which the engine protects prices by default."""
+DIVIDING_EDITIONS: Final = _records_with("venue_wide_limits")
+"""Those under which each shard enforces a share of a limit."""
 
 
 def keys_of_table(table: str) -> dict[str, str]:

@@ -78,8 +78,9 @@ INSTRUMENT = Layout(
 MEMBER = Layout(Member, "member_id u32, name name, standing u8 | lei name")
 ACCOUNT = Layout(
     Account,
-    "account_id u32, member_id u32, name name, standing u8 | independent u8",
-    since=RULES_10,
+    "account_id u32, member_id u32, name name, standing u8 | independent u8"
+    "| parent_id u32, reduce_only u8",
+    since=[RULES_10, RULES_11],
 )
 TRADING_RULES = Layout(
     TradingRules,
@@ -161,8 +162,9 @@ COMMANDS: dict[int, Layout[Any]] = {
     ),
     C.UPDATE_ACCOUNT: Layout(
         c.UpdateAccount,
-        "account_id u32, standing u8, request_id id, operator name | independent u8",
-        since=RULES_10,
+        "account_id u32, standing u8, request_id id, operator name | independent u8"
+        "| reduce_only u8",
+        since=[RULES_10, RULES_11],
     ),
     C.OPEN_SESSION: Layout(c.OpenSession, "instrument_id u32, request_id id, operator name"),
     C.CLOSE_SESSION: Layout(c.CloseSession, "instrument_id u32, request_id id, operator name"),

@@ -8,6 +8,7 @@ from exchange.feeds.refdata.records import Records, UnreadableRecord, decode_rec
 from exchange.model.command import LOWERS_RISK, Command, CommandKind, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
 from exchange.model.money.payments import AssetTerms
+from exchange.model.orders.identity import SET_REDUCE_ONLY
 from exchange.model.store.namespaces import (
     ASSETS,
     DISK_FULL_DELETE,
@@ -48,6 +49,8 @@ def passes_disk_reserve(body: bytes, records: Records) -> bool:
 
 def _passes(command: Command, records: Records) -> bool:
     match command:
+        case UpdateAccount(standing=0, independent=0, reduce_only=change):
+            return change == SET_REDUCE_ONLY
         case UpdateMember(standing=standing) | UpdateAccount(standing=standing):
             return standing == Standing.DISABLED
         case DeleteRecord(namespace=namespace):

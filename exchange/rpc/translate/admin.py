@@ -217,6 +217,8 @@ def describe_account(account: Account, directory: Directory) -> pb.Account:
         name=account.name,
         standing=api_enum(account.standing),
         independent=bool(account.independent),
+        main_account=directory.main_account(account).name if account.parent_id else "",
+        reduce_only=bool(account.reduce_only),
     )
 
 

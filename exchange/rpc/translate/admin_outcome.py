@@ -25,6 +25,7 @@ _WITH_FIGURES = {
     RejectReason.CREDIT_LIMIT_EXCEEDED,
     RejectReason.NO_INDEX_PRICE,
     RejectReason.STALE_PRICE,
+    RejectReason.ACCOUNT_REDUCE_ONLY,
     RejectReason.POSITION_LIMIT_EXCEEDED,
     RejectReason.NOT_EXERCISABLE,
 }

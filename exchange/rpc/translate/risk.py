@@ -13,8 +13,10 @@ from exchange.engine.risk_views import BalanceView, HoldingView, PortfolioView, 
 from exchange.errors import invalid
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.money import risk
+from exchange.model.money.inherited_limits import shown_limits
 from exchange.model.money.risk import AccountFlag, AccountType
 from exchange.model.notation.decimals import decimal_text, field_units
+from exchange.model.store.shards import shard_share
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.admin import member_filters, member_id_of_name
@@ -181,13 +183,22 @@ def describe_trade(view: TradeView, directory: Directory) -> pb.TradeParties:
     )
 
 
-def describe_portfolio(view: PortfolioView, directory: Directory) -> pb.Portfolio:
-    """One account with its money and holdings."""
+def describe_portfolio(
+    view: PortfolioView, directory: Directory, main: risk.AccountLimits | None = None
+) -> pb.Portfolio:
+    """One account with its money and holdings. `main` has the limits of its main account."""
+    limits = shown_limits(view.limits, main) if main else view.limits
+    account, shares = directory.account(view.account_id), directory.limit_shares
+    reduces = account and (account.reduce_only or directory.main_account(account).reduce_only)
+    share = shard_share(limits.credit_limit, shares) if shares > 1 else 0
     owner, name = _account(view.account_id, directory)
     return pb.Portfolio(
         member=owner,
         account=name,
-        limits=describe_limits(view.limits, directory),
+        limits=describe_limits(limits, directory),
+        own_limits=describe_limits(view.limits, directory) if main else None,
+        reduce_only=bool(reduces),
+        credit_share=cash_text(share) if share else "",
         balances=[_balance(row, view.holdings, directory) for row in view.balances],
         holdings=[_holding(row, directory) for row in view.holdings],
         day_trades=view.day_trades,

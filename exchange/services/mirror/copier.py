@@ -29,6 +29,7 @@ from exchange.model.store.namespaces import (
     TAKING_BACK,
 )
 from exchange.model.store.shards import MIRROR, ROWS_MAX, Control, Progress
+from exchange.services.mirror.trips import new_trips
 
 ROUND_S = 0.5
 CALL_S = 3.0
@@ -340,16 +341,20 @@ class Controls:
                 self._alarm(f"controls {name}", "")
             await asyncio.sleep(ROUND_S)
 
+    def _note(self, control: Control, record: Record) -> None:
+        if record.key not in self._newest or self._newest[record.key][0].ts_ns < control.ts_ns:
+            self._newest[record.key] = control, record
+
     async def _round(self, name: str, shard: AsyncClient) -> None:
-        there: dict[str, str] = {}
+        there: dict[str, Control] = {}
         for record in await shard.list_records(CONTROLS):
-            control = decode_record(CONTROLS, record.key, record.value, Control)
-            there[record.key] = control.request_id
-            if record.key not in self._newest or self._newest[record.key][0].ts_ns < control.ts_ns:
-                self._newest[record.key] = control, record
+            there[record.key] = decode_record(CONTROLS, record.key, record.value, Control)
+            self._note(there[record.key], record)
+        for key, trip in (await new_trips(name, shard, there)).items():
+            self._note(trip, Record(namespace=CONTROLS, key=key, value=msgspec.json.encode(trip)))
         refusals = _Refusals()
         for control, record in sorted(self._newest.values(), key=lambda row: row[0].ts_ns):
-            if there.get(record.key) != control.request_id:
+            if record.key not in there or there[record.key].request_id != control.request_id:
                 state = pb.SharedState(records=[record])
                 request = pb.CopySharedStateRequest(shard=name, state=state)
                 await refusals.defer(shard.api(ShardServiceStub).CopySharedState(request))

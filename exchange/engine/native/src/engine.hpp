@@ -326,6 +326,7 @@ class Engine {
       if constexpr (is_same_v<Command, ActivateRules>)
         if (!s.head.applied_index) return start_under(s, c);
       carry_out(s, out, c, origin, 0, c.operator_);
+      if constexpr (!is_same_v<Command, SetMarks>) fit_accounts(s, out);
     }
   }
 

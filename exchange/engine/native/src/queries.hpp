@@ -142,9 +142,7 @@ class Queries {
   void limits(uint32_t account_id) {
     AccountEntry* a = s_.account(account_id);
     if (!a) return;
-    AccountLimits l = a->limits;
-    l.account_id = account_id;
-    row(l);
+    row(a->stated);
   }
   void balances(uint32_t account_id) {
     AccountEntry* a = s_.account(account_id);
@@ -261,8 +259,8 @@ class Queries {
   void limits(const Entries& entries, uint32_t after, int64_t limit) {
     int64_t shown = 0;
     for (size_t i = after; i < entries.size(); i++) {
-      if (!entries[i]->has_limits) continue;
-      row(entries[i]->limits);
+      if (!entries[i]->has_stated()) continue;
+      row(entries[i]->stated);
       if (++shown == limit) return;
     }
   }

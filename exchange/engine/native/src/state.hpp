@@ -113,6 +113,8 @@ struct State {
   std::map<uint64_t, int64_t> busted_qty;  // by order: what was busted of its executions
   std::map<std::pair<uint32_t, std::string>, uint64_t> calls;  // -> deadline
   std::set<uint32_t> margin_accounts;
+  std::set<uint32_t> reducing;  // derived: the accounts that can only reduce
+  uint32_t shares = 1;          // derived: among how many shards a limit is divided
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   RecordTable records;
   BracketBook brackets;
@@ -162,6 +164,25 @@ struct State {
   }
   AccountEntry* account(uint32_t id) const {
     return id - 1 < accounts.size() ? accounts[id - 1].get() : nullptr;
+  }
+  // The parent of a sub-account; any other account itself.
+  AccountEntry& main_account(uint32_t id) const {
+    AccountEntry& a = *accounts[id - 1];
+    return a.row.parent_id ? *accounts[a.row.parent_id - 1] : a;
+  }
+  // An account, then its sub-accounts by id.
+  std::vector<uint32_t> covered_by(uint32_t id) const {
+    std::vector<uint32_t> found{id};
+    for (uint32_t sub : account(id)->sub_accounts) found.push_back(sub);
+    return found;
+  }
+  // The other accounts of a family: a main account with its sub-accounts.
+  template <class F>
+  void each_relative(uint32_t id, F&& f) const {
+    const AccountEntry& main = main_account(id);
+    if (main.row.account_id != id) f(main.row.account_id);
+    for (uint32_t other : main.sub_accounts)
+      if (other != id) f(other);
   }
   // An account of a member, or (0) the venue.
   AccountEntry& purse(uint32_t id) { return id ? *accounts[id - 1] : venue; }
@@ -297,7 +318,7 @@ struct State {
     obligation_count = obligation_count + !o.amount.zero() - !former.zero();
     if (!o.amount) a.obligations.erase(at);
     if (!dues.receivable && !dues.payable) a.dues.erase(currency);
-    has_cross_margin = true;
+    has_cross_margin = a.has_owner_checks = true;
     stakes.revoke(a);
   }
 
@@ -321,6 +342,7 @@ struct State {
     has_independent |= a.independent != 0;
     e->name = a.name;
     e->row = a;
+    e->stated.account_id = a.account_id;
     e->row.name = e->name;
     account_ids[{a.member_id, e->name}] = a.account_id;
   }
@@ -466,6 +488,8 @@ struct State {
     extras_of(other).linked_id = o->order_id;
     count_shared(o, -1);
     note_pair(o);
+    // A pair counts as reduce-only only if both are.
+    if (reducing.contains(o->account_id)) moved.push_back({o->account_id, o->instrument_id});
   }
   // Indexes the later order of an OCO.
   void note_pair(Order* later) { at(later).pairs.insert({later->order_id, later}); }

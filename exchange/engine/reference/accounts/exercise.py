@@ -10,11 +10,18 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.family_limits import above_family_position, family_credit
+from exchange.engine.reference.risk.limits_in_force import position_limit
 from exchange.engine.reference.risk.marks import intrinsic, spot_of, strike_of
 from exchange.engine.reference.risk.offsets import weight_of
 from exchange.engine.reference.risk.order_holds import FROZEN_DETAIL, is_frozen
-from exchange.engine.reference.risk.pre_trade import position_limit
-from exchange.engine.reference.risk.shortfall import cash_shortfall, cover_shortfall, qty_shortfall
+from exchange.engine.reference.risk.reduce_only_accounts import would_open
+from exchange.engine.reference.risk.shortfall import (
+    cash_shortfall,
+    cover_shortfall,
+    credit_shortfall,
+    qty_shortfall,
+)
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import (
     NO_CHANGE,
@@ -116,6 +123,10 @@ def _unoffered(state: State, account_id: int, listing: Listing) -> int:
 
 def _judge_funds(state: State, limits: AccountLimits, delivery: _Delivery, qty: int) -> Verdict:
     account_id, underlying, bought = limits.account_id, delivery.underlying, qty * delivery.size
+    if detail := would_open(state, account_id, underlying, bought):
+        return refuse(R.ACCOUNT_REDUCE_ONLY, detail)
+    if detail := above_family_position(state, account_id, underlying, bought):
+        return refuse(R.POSITION_LIMIT_EXCEEDED, detail)
     held = held_qty(state, account_id, underlying)
     most = max(position_limit(state, limits, underlying), abs(held))
     if limits.max_position and abs(held + bought) > most:
@@ -129,8 +140,9 @@ def _judge_funds(state: State, limits: AccountLimits, delivery: _Delivery, qty: 
     with supposing(state, account_id, delivery.trades(qty)):
         then = collateral(state, account_id, root)
     used, used_now = (one.worst + max(-one.equity, 0) for one in (then, now))
-    if limits.credit_limit and used > max(limits.credit_limit, used_now):
-        text = cash_shortfall(state, limits, "credit after it", (used, limits.credit_limit), root)
+    others, limit = family_credit(state, account_id, delivery.option)
+    if used > used_now and (0 < limits.credit_limit < used or 0 < limit < used + others):
+        text = credit_shortfall(state, limits, delivery.option, "after it", used)
         return refuse(R.CREDIT_LIMIT_EXCEEDED, text)
     if limits.account_type == AccountType.MARGIN and then.spare(limits) < min(now.spare(limits), 0):
         figures = (then.initial(limits) + then.fees, then.equity)

@@ -57,7 +57,7 @@ def portfolio(state: State, account_id: int) -> PortfolioView | None:
     """Everything about one account; None for an unknown one."""
     if account_id not in state.accounts:
         return None
-    limits = state.risk.account_limits.get(account_id, AccountLimits(account_id))
+    limits = state.risk.stated(account_id)
     holdings = _holdings(state, limits)
     pools = state.perpetuals.balances.get(account_id, ())
     currencies = {

@@ -34,7 +34,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.pre_trade import position_limit
+from exchange.engine.reference.risk.limits_in_force import position_limit
 from exchange.engine.reference.risk.price_guard import restart_guard
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
@@ -156,10 +156,9 @@ def _split_limits(state: State, out: Emitter, listing: Listing, command: SplitIn
     """Convert the limits of accounts with a position, an order or an earlier conversion."""
     number, risk = command.instrument_id, state.risk
     for account_id, limits in sorted(risk.account_limits.items()):
-        is_involved = (
-            state.position(account_id, number)
-            or any(open_quantities(state, account_id, number))
-            or number in risk.position_limits.get(account_id, ())
+        is_involved = number in risk.position_limits.get(account_id, ()) or any(
+            state.position(covered, number) or any(open_quantities(state, covered, number))
+            for covered in state.covered_by(account_id)
         )
         if limits.max_position and is_involved:
             most = position_limit(state, limits, listing) * command.num // command.den

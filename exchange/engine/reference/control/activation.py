@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.inherited_copies import adopt_sub_accounts
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.retirement.retire import start_retiring
+from exchange.engine.reference.risk.limits_in_force import derive_all_limits
 from exchange.engine.reference.risk.price_guard import follow_edition
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
@@ -13,6 +15,7 @@ from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_9,
     RULES_10,
+    RULES_11,
     ActivateRules,
     RulesActivated,
 )
@@ -37,9 +40,13 @@ def _convert(state: State, version: int) -> None:
 
 
 def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
-    out.emit(RulesActivated(command.version, state.rules_version))
+    previous = state.rules_version
+    out.emit(RulesActivated(command.version, previous))
     _convert(state, command.version)
     follow_edition(state, out)
+    if previous < RULES_11 <= command.version:
+        derive_all_limits(state)
+        adopt_sub_accounts(state, out)
     state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning
 
 

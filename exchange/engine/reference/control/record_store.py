@@ -9,14 +9,16 @@ from __future__ import annotations
 import itertools
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.sub_accounts import link_listed
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.risk.limits_in_force import derive_all_limits
 from exchange.engine.reference.risk.price_guard import follow_edition
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.reject import RejectReason as R
-from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.namespaces import MAP, POLICIES, SUB_ACCOUNTS
 from exchange.model.store.record_store import (
     ANY_VERSION,
     RECORD_BYTES_MAX,
@@ -48,8 +50,6 @@ def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -
         out.emit(RecordChanged(0, record))
     else:
         write_record(state, out, command)
-        if (command.namespace, command.key) == (POLICIES, EDITION):
-            follow_edition(state, out)
 
 
 def write_record(state: State, out: Emitter, command: PutRecord) -> None:
@@ -57,6 +57,16 @@ def write_record(state: State, out: Emitter, command: PutRecord) -> None:
     record = _written(state, out, command, command.value)
     store_record(state, record)
     out.emit(RecordChanged(0, record))
+    _follow_record(state, out, command)
+    if command.namespace == SUB_ACCOUNTS:
+        link_listed(state, out, command.key, command.value)
+
+
+def _follow_record(state: State, out: Emitter, command: PutRecord | DeleteRecord) -> None:
+    if is_edition := (command.namespace, command.key) == (POLICIES, EDITION):
+        follow_edition(state, out)
+    if is_edition or command.namespace == MAP:
+        derive_all_limits(state)
 
 
 def next_version(state: State, out: Emitter) -> int:
@@ -122,8 +132,7 @@ def delete_record(state: State, out: Emitter, command: DeleteRecord) -> None:
     """Delete a record that exists."""
     state.record_bytes -= _size(state.records.pop((command.namespace, command.key)))
     out.emit(RecordChanged(1, _written(state, out, command, b"")))
-    if (command.namespace, command.key) == (POLICIES, EDITION):
-        follow_edition(state, out)
+    _follow_record(state, out, command)
 
 
 RECORD_RULES: dict[type, AdminRule] = {DeleteRecord: AdminRule(_judge_delete, delete_record)}

@@ -28,6 +28,7 @@ from exchange.engine.reference.control.instrument_terms import (
 )
 from exchange.engine.reference.control.phase_change import move
 from exchange.engine.reference.control.schedule import drop_schedule
+from exchange.engine.reference.control.sub_accounts import link_account
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.perpetuals.contracts import (
@@ -35,6 +36,7 @@ from exchange.engine.reference.perpetuals.contracts import (
     judge_update,
     settle_perpetual,
 )
+from exchange.engine.reference.risk.limits_in_force import derive_limits, put_account_limits
 from exchange.engine.reference.risk.margin import settle_variation
 from exchange.engine.reference.risk.price_guard import restart_guard, take_edition
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
@@ -73,7 +75,12 @@ from exchange.model.market.instrument import (
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.money.risk_event import AccountLimitsChanged
 from exchange.model.notation.identifiers import is_lei
-from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
+from exchange.model.orders.identity import (
+    LIFT_REDUCE_ONLY,
+    MAKE_INDEPENDENT,
+    MAKE_SHARED,
+    SET_REDUCE_ONLY,
+)
 from exchange.model.reject import RejectReason as R
 from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_11
 
@@ -328,17 +335,21 @@ def _judge_create_account(state: State, command: CreateAccount) -> Verdict:
 
 def _create_account(state: State, out: Emitter, command: CreateAccount) -> None:
     _add_account(state, out, command.member_id, command, int(command.independent != 0))
+    link_account(state, out, state.last_account_id)
 
 
 def _judge_update_account(state: State, command: UpdateAccount) -> Verdict:
     account = state.accounts.get(command.account_id)
     if account is None:
         return refuse(R.UNKNOWN_ACCOUNT)
-    if not command.independent:
+    if not (command.independent or command.reduce_only):
         return _judge_standing(account.standing, command.standing, account.account_id)
     if command.independent > MAKE_SHARED:
         return refuse(R.INVALID_FIELD, "independent")
-    is_same = account.independent == (command.independent == MAKE_INDEPENDENT)
+    if command.reduce_only > LIFT_REDUCE_ONLY:
+        return refuse(R.INVALID_FIELD, "reduce_only")
+    is_same = command.independent != (MAKE_SHARED if account.independent else MAKE_INDEPENDENT)
+    is_same &= command.reduce_only != (LIFT_REDUCE_ONLY if account.reduce_only else SET_REDUCE_ONLY)
     former = account.standing if is_same else 0
     return _judge_standing(former, command.standing or account.standing, account.account_id)
 
@@ -351,7 +362,11 @@ def _update_account(state: State, out: Emitter, command: UpdateAccount) -> None:
         account = msgspec.structs.replace(account, independent=int(is_independent))
         for order in state.open_orders.select(account_id=account.account_id):
             order.is_independent = is_independent
+    if command.reduce_only:
+        reduces = command.reduce_only == SET_REDUCE_ONLY
+        account = msgspec.structs.replace(account, reduce_only=int(reduces))
     state.put_account(account)
+    derive_limits(state, account.account_id)
     out.emit(AccountChanged(0, account))
 
 
@@ -368,7 +383,7 @@ def _add_account(
     out.emit(AccountChanged(1, account))
     if command.cash_only:
         limits = AccountLimits(account.account_id, AccountType.CASH.value)
-        state.risk.put_account_limits(limits)
+        put_account_limits(state, limits)
         out.emit(AccountLimitsChanged(limits))
 
 

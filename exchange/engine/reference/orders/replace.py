@@ -239,7 +239,7 @@ def _refuse_request(
         return R.INVALID_CL_ORD_ID
     if (reason := refuse_target(state, command, order)) or order is None:
         return reason
-    if state.accounts[order.account_id].standing != Standing.ACTIVE:
+    if state.is_disabled(order.account_id):
         return R.ACCOUNT_DISABLED
     of_order = (
         (KillScope.ACCOUNT, order.account_id),

@@ -29,6 +29,7 @@ from exchange.engine.reference.orders.quotes import pull_tripped_quotes
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.stops import release_stops, take_prints
 from exchange.engine.reference.perpetuals.review import review_pools
+from exchange.engine.reference.risk.reduce_only_accounts import fit_account
 from exchange.engine.reference.risk.runaway import review_touched
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -42,6 +43,7 @@ def follow(state: State, out: Emitter) -> None:
     """Carry out the after-effects of the running command."""
     for account_id, instrument_id in sorted(state.moved):
         trim(state, out, account_id, instrument_id)
+        fit_account(state, out, account_id, instrument_id)
         state.calls_touched.add(instrument_id)
     _protect(state, out)
     again = _follow_books(state, out)

@@ -157,9 +157,13 @@ def refuse_sender(state: State, sender: Sender) -> int:
 
 
 def is_killed(state: State, scopes: tuple[tuple[int, int], ...]) -> bool:
-    """Whether a kill switch is engaged for any (scope, target_id)."""
+    """Whether a kill switch is engaged for any (scope, target_id), or for its main account."""
     switches = state.kill_switches
-    return bool(switches) and any(scope in switches for scope in scopes)
+    return bool(switches) and any(
+        (scope, target) in switches
+        or (scope == KillScope.ACCOUNT and (scope, state.accounts[target].parent_id) in switches)
+        for scope, target in scopes
+    )
 
 
 def valued_at(listing: Listing, side: int, price: int, stop_price: int) -> int:
@@ -203,7 +207,7 @@ def _account_is_unknown(state: State, sender: Sender) -> bool:
 
 
 def _account_is_disabled(state: State, sender: Sender) -> bool:
-    return state.accounts[sender.account_id].standing != _ACTIVE
+    return state.is_disabled(sender.account_id)
 
 
 def _session_is_unknown(state: State, sender: Sender) -> bool:

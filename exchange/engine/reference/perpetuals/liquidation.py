@@ -41,6 +41,7 @@ from exchange.engine.reference.perpetuals.pools import (
 )
 from exchange.engine.reference.perpetuals.review import review_pools
 from exchange.engine.reference.risk.forced_orders import Forced, accept_forced, forced_qty
+from exchange.engine.reference.risk.reduce_only_accounts import fit_account
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, Phase, Side
 from exchange.model.event import Restated
@@ -244,4 +245,5 @@ def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: 
     execute(state, out, Print(buy, sell, price, qty, NO_AGGRESSOR))
     state.perpetuals.forced = ()
     _note_forced(state, out, other, others)
+    fit_account(state, out, other.account_id, other.instrument_id)
     return True

@@ -31,7 +31,7 @@ from exchange.model.money.risk import POSITION_MAX
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.units import PRICE_MAX
+from exchange.model.units import PRICE_MAX, TEXT_MAX
 from exchange.model.versions.rules_version import RULES_11
 
 STALE_DETAIL = "positions can only be reduced until the index price is current"
@@ -134,15 +134,20 @@ def price_through(listing: Listing, sign: int, reach: int) -> int:
 
 
 def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
-    """Why a value is too large for the position's leverage, or ""."""
+    """Why a value is too large for the position's leverage, or "". A family counts as one."""
     listing = state.listings[position.instrument_id]
     cap = listing.contract.terms.notional_cap(position.leverage)
-    if value <= cap:
+    others = sum(
+        worst_of(orders_of(state, state.perpetuals.position(other, position.instrument_id)))
+        for other in state.relatives(position.account_id)
+    )
+    if value + others <= cap or not value:
         return ""
+    whose = " with those of the owner's other accounts" if others else ""
     return (
         f"leverage {position.leverage} allows {cash_text(cap)} {listing.instrument.currency}, "
-        f"position and orders come to {cash_text(value)}"
-    )
+        f"position and orders come to {cash_text(value + others)}{whose}"
+    )[:TEXT_MAX]
 
 
 def _above_cap(state: State, order: NewOrder | Order, ticket: Ticket) -> str:

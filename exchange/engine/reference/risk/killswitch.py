@@ -43,7 +43,8 @@ def _ended_by_switch(state: State, command: EngageKillSwitch) -> list[Order]:
         case KillScope.SESSION:
             return state.open_orders.of_session(target_id)
         case KillScope.ACCOUNT:
-            return state.open_orders.select(account_id=target_id)
+            lists = (state.open_orders.select(account_id=x) for x in state.covered_by(target_id))
+            return sorted((x for some in lists for x in some), key=lambda order: order.order_id)
         case KillScope.MEMBER:
             return state.open_orders.select(member_id=target_id)
         case KillScope.INSTRUMENT:
@@ -80,7 +81,8 @@ def engage(state: State, out: Emitter, command: EngageKillSwitch) -> None:
     cancel_all(state, out, _ended_by_switch(state, command), CancelReason.KILL_SWITCH)
 
 
-def _release(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
+def release(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
+    """Release an engaged switch."""
     scope, target_id = command.scope, command.target_id
     del state.kill_switches[scope, target_id]
     if scope == KillScope.MARKET:
@@ -123,6 +125,6 @@ def _operator_cancel(state: State, out: Emitter, command: OperatorCancel) -> Non
 
 KILL_SWITCH_RULES: dict[type, AdminRule] = {
     EngageKillSwitch: AdminRule(_judge, engage, _ended_by_switch),
-    ReleaseKillSwitch: AdminRule(_judge, _release),
+    ReleaseKillSwitch: AdminRule(_judge, release),
     OperatorCancel: AdminRule(_judge_operator_cancel, _operator_cancel, _ended_by_operator),
 }

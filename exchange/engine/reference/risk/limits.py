@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.limits_in_force import put_account_limits
 from exchange.engine.reference.risk.rate import forget_buckets
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
@@ -16,7 +17,6 @@ from exchange.model.money.risk import (
     MARGIN_FLAGS,
     POSITION_MAX,
     AccountFlag,
-    AccountLimits,
     MemberLimits,
 )
 from exchange.model.money.risk_command import (
@@ -45,17 +45,18 @@ def _judge_account(state: State, command: SetAccountLimits) -> Verdict:
     fault = limits.fault()
     if fault:
         return refuse(R.INVALID_FIELD, fault)
-    former = state.risk.account_limits.get(limits.account_id, AccountLimits(limits.account_id))
+    former = state.risk.stated(limits.account_id)
     return refuse(R.NO_CHANGE) if limits == former else Verdict(target_id=limits.account_id)
 
 
-def _set_account(state: State, out: Emitter, command: SetAccountLimits) -> None:
+def set_account_limits(state: State, out: Emitter, command: SetAccountLimits) -> None:
+    """Replace the limits of an account."""
     limits = command.limits
-    former = state.risk.account_limits.get(limits.account_id, AccountLimits(limits.account_id))
+    former = state.risk.stated(limits.account_id)
     is_same_unit = not (former.flags ^ limits.flags) & AccountFlag.DISPLAY_POSITION
     if former.max_position != limits.max_position or not is_same_unit:
         state.risk.position_limits.pop(limits.account_id, None)
-    state.risk.put_account_limits(limits)
+    put_account_limits(state, limits)
     out.emit(AccountLimitsChanged(limits))
     schedule_sweep(state)
 
@@ -121,7 +122,7 @@ def _set_reference(state: State, out: Emitter, command: SetRiskReference) -> Non
 
 
 LIMIT_RULES: dict[type, AdminRule] = {
-    SetAccountLimits: AdminRule(_judge_account, _set_account),
+    SetAccountLimits: AdminRule(_judge_account, set_account_limits),
     SetMemberLimits: AdminRule(_judge_member, _set_member),
     SetFeeSchedule: AdminRule(_judge_fees, _set_fees),
     SetRiskReference: AdminRule(_judge_reference, _set_reference),

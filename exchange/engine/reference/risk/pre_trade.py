@@ -29,11 +29,18 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.orders.identity import linked_order
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.family_limits import (
+    above_family_position,
+    is_above_main_qty,
+    is_over_family_credit,
+)
+from exchange.engine.reference.risk.limits_in_force import position_limit
 from exchange.engine.reference.risk.marks import anchor_of, closing_range
 from exchange.engine.reference.risk.order_holds import frozen_reason, is_frozen, is_held
 from exchange.engine.reference.risk.pair_funds import refuse_pair_funds
 from exchange.engine.reference.risk.price_protection import collar_bp, judged_at, reach_of
 from exchange.engine.reference.risk.rate import is_rate_exceeded
+from exchange.engine.reference.risk.reduce_only_accounts import would_open
 from exchange.engine.reference.risk.requirements import UNKNOWN_VALUE, counts_slippage, share
 from exchange.engine.reference.risk.restrict import is_restricted
 from exchange.engine.reference.risk.stale_positions import needs_stale_collateral
@@ -70,10 +77,10 @@ class Ask(NamedTuple):
     """What an order or replace would add to the open orders of its account.
 
     `order_qty` is the whole order's; `change` is zero or negative where it asks for less. `price`
-    is what the order is reserved at.
+    is what the order is reserved at. `flags` are those of a new or replaced order, else 0.
     """
 
-    member_id: int
+    flags: int
     account_id: int
     listing: Listing
     order_qty: int
@@ -139,15 +146,34 @@ def refuse_exposure(state: State, ask: Ask) -> int:
     limits = state.risk.account_limits.get(ask.account_id)
     if limits is None or ask.adds_nothing(state):
         return 0
-    reason = _refuse_exposure(state, limits, ask)
+    reason = _refuse_owner(state, limits, ask) or _refuse_exposure(state, limits, ask)
     if reason and state.rules_version >= RULES_10:
         state.risk.refused = (ask.account_id, ask.change)
     return reason
 
 
+def _refuse_owner(state: State, limits: AccountLimits, ask: Ask) -> int:
+    """Checks of accounts that are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14)."""
+    account_id, listing, change = ask.account_id, ask.listing, ask.change
+    if is_frozen(state, account_id):
+        return frozen_reason(limits, change.side)
+    more = max(change.qty, 0) * (1 if change.side == _BUY else -1)
+    if ask.flags & OrderFlag.REDUCE_ONLY:
+        if account_id in state.risk.reducing:  # its other orders make room after this command
+            state.moved.add((account_id, change.instrument_id))
+    elif detail := would_open(state, account_id, listing, more):
+        state.perpetuals.refusal = detail
+        return R.ACCOUNT_REDUCE_ONLY
+    if more and is_above_main_qty(state, account_id, listing, ask.order_qty):
+        return R.ABOVE_MAX_ORDER_QTY
+    if detail := above_family_position(state, account_id, listing, more):
+        state.perpetuals.refusal = detail
+        return R.POSITION_LIMIT_EXCEEDED
+    is_over = is_over_family_credit(state, account_id, listing, change)
+    return R.CREDIT_LIMIT_EXCEEDED if is_over else 0
+
+
 def _refuse_exposure(state: State, limits: AccountLimits, ask: Ask) -> int:
-    if is_frozen(state, ask.account_id):
-        return frozen_reason(limits, ask.change.side)
     for fails, refusal in _POSITION_LADDER:
         if fails(state, limits, ask):
             return refusal
@@ -207,7 +233,7 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
         state, order, twin, Change(order.instrument_id, order.side, added[0], value, 1)
     )
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, terms.stop_price)
-    ask = Ask(order.member_id, order.account_id, listing, qty, change, worst, is_stop_loss)
+    ask = Ask(order.flags, order.account_id, listing, qty, change, worst, is_stop_loss)
     return refuse_exposure(state, ask)
 
 
@@ -263,7 +289,7 @@ def refuse_replace(
         state, order, twin, Change(order.instrument_id, order.side, added[0], value)
     )
     is_stop_loss = _is_stop_loss(listing, order.side, price, terms.stop_price)
-    ask = Ask(order.member_id, order.account_id, listing, order_qty, change, worst, is_stop_loss)
+    ask = Ask(order.flags, order.account_id, listing, order_qty, change, worst, is_stop_loss)
     return refuse_exposure(state, ask)
 
 
@@ -274,8 +300,11 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     change = Change(order.instrument_id, order.side, qty, value * listing.scale, int(is_new))
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
-    ask = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
-    return refuse_exposure(state, ask)
+    ask = Ask(0, order.account_id, listing, qty, change, price, is_stop_loss)
+    detail = state.perpetuals.refusal
+    reason = refuse_exposure(state, ask)
+    state.perpetuals.refusal = detail  # no rejection reports this one
+    return reason
 
 
 def within_position(
@@ -334,13 +363,6 @@ def _reaches_too_far(
     if side == _BUY:
         return price * BASIS_POINTS > anchor * (BASIS_POINTS + collar)
     return price * BASIS_POINTS < anchor * (BASIS_POINTS - collar)
-
-
-def position_limit(state: State, limits: AccountLimits, listing: Listing) -> int:
-    """An account's `max_position` in base units of an instrument, adjusted for its splits."""
-    instrument = listing.instrument
-    adjusted = state.risk.position_limits.get(limits.account_id, {}).get(instrument.instrument_id)
-    return limits.position_limit(instrument.qty_decimals) if adjusted is None else adjusted
 
 
 def _is_position_too_large(state: State, limits: AccountLimits, ask: Ask) -> bool:

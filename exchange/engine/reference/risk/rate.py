@@ -1,6 +1,7 @@
 """R8.5: order rates, as integer token buckets on log time, per member and per session.
 
-An independent account has a bucket of its own in place of its member's, of the same size.
+An independent account has a bucket of its own in place of its member's, of the same size. A
+sub-account uses the bucket of its main account.
 
 A bucket holds at most `burst` tokens (`rate` where no burst is given), gains `rate` tokens a second
 and loses one with each order or replace that is accepted; what is refused takes none, so a refusal
@@ -14,6 +15,8 @@ from __future__ import annotations
 from exchange.engine.reference.risk.risk_books import Bucket
 from exchange.engine.reference.state import State
 from exchange.model.market.instrument import Account
+from exchange.model.money.risk import MemberLimits
+from exchange.model.store.shards import shard_share
 
 _TOKEN = 1_000_000_000
 
@@ -24,9 +27,14 @@ def _place(state: State, account: Account) -> tuple[dict[int, Bucket], int]:
     return state.risk.member_buckets, account.member_id
 
 
+def _share(state: State, limits: MemberLimits) -> tuple[int, int]:
+    shares = state.risk.shares
+    return shard_share(limits.order_rate, shares), shard_share(limits.order_burst, shares)
+
+
 def is_rate_exceeded(state: State, account_id: int, session_id: int, count: int = 1) -> bool:
     """Whether the sender's bucket, or that of the session (0 = none), is too low for `count`."""
-    account = state.accounts[account_id]
+    account = state.main_account(account_id)
     limits = state.risk.member_limits.get(account.member_id)
     if limits is None:
         return False
@@ -34,9 +42,8 @@ def is_rate_exceeded(state: State, account_id: int, session_id: int, count: int 
     if limits.order_rate:
         buckets, owner = _place(state, account)
         bucket = buckets.get(owner)
-        if _level(bucket, limits.order_rate, limits.order_burst, now_ns) < _needed(
-            count, limits.order_burst or limits.order_rate
-        ):
+        rate, burst = _share(state, limits)
+        if _level(bucket, rate, burst, now_ns) < _needed(count, burst or rate):
             return True
     if limits.session_rate and session_id:
         bucket = state.risk.session_buckets.get(session_id)
@@ -47,7 +54,7 @@ def is_rate_exceeded(state: State, account_id: int, session_id: int, count: int 
 
 def take_token(state: State, account_id: int, session_id: int) -> None:
     """Count an accepted order or replace."""
-    risk, account = state.risk, state.accounts[account_id]
+    risk, account = state.risk, state.main_account(account_id)
     limits = risk.member_limits.get(account.member_id)
     if limits is None:
         return
@@ -55,7 +62,7 @@ def take_token(state: State, account_id: int, session_id: int) -> None:
     if limits.order_rate:
         buckets, owner = _place(state, account)
         bucket = buckets.get(owner)
-        level = _level(bucket, limits.order_rate, limits.order_burst, now_ns)
+        level = _level(bucket, *_share(state, limits), now_ns)
         buckets[owner] = Bucket(max(level - _TOKEN, 0), now_ns)
     if limits.session_rate and session_id:
         bucket = risk.session_buckets.get(session_id)

@@ -26,7 +26,7 @@ def is_restricted(state: State, member_id: int, account_id: int, instrument_id: 
     """
     if state.listings[instrument_id].session.rules.breaker_scope == _MARKET:
         return True
-    rows = state.risk.restrictions
+    rows, main_id = state.risk.restrictions, state.main_account(account_id).account_id
     return bool(rows) and any(
         Restriction(*row) in rows
         for row in (
@@ -35,6 +35,8 @@ def is_restricted(state: State, member_id: int, account_id: int, instrument_id: 
             (0, 0, instrument_id),
             (member_id, 0, instrument_id),
             (0, account_id, instrument_id),
+            (0, main_id, 0),
+            (0, main_id, instrument_id),
         )
     )
 
@@ -66,12 +68,13 @@ def _restrict(state: State, out: Emitter, command: Restrict) -> None:
     out.emit(RestrictionChanged(1, command.restriction, command.operator, command.reason))
 
 
-def _unrestrict(state: State, out: Emitter, command: Unrestrict) -> None:
+def unrestrict(state: State, out: Emitter, command: Unrestrict) -> None:
+    """Remove a row that is listed."""
     state.risk.restrictions.remove(command.restriction)
     out.emit(RestrictionChanged(0, command.restriction, command.operator, command.reason))
 
 
 RESTRICT_RULES: dict[type, AdminRule] = {
     Restrict: AdminRule(_judge, _restrict),
-    Unrestrict: AdminRule(_judge, _unrestrict),
+    Unrestrict: AdminRule(_judge, unrestrict),
 }

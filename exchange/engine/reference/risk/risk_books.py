@@ -23,7 +23,6 @@ from exchange.engine.risk_views import TradeStatus
 from exchange.model.market.runaway import RunawayLimits
 from exchange.model.money.risk import (
     AccountLimits,
-    AccountType,
     FeeSchedule,
     MemberLimits,
     Restriction,
@@ -95,7 +94,10 @@ class RiskBooks:
     """All of it; dicts are read in sorted order wherever order matters."""
 
     def __init__(self) -> None:
-        self.account_limits: dict[int, AccountLimits] = {}
+        self.stated_limits: dict[int, AccountLimits] = {}
+        self.account_limits: dict[int, AccountLimits] = {}  # derived by `limits_in_force.py`
+        self.reducing: set[int] = set()  # derived: the accounts that can only reduce
+        self.shares = 1  # derived: among how many shards a limit is divided
         self.member_limits: dict[int, MemberLimits] = {}
         self.fees: dict[tuple[int, int], FeeSchedule] = {}
         self.adv_qty: dict[int, int] = {}
@@ -126,17 +128,9 @@ class RiskBooks:
         self.refused: tuple[int, tuple[int, ...]] | None = None  # the last account and change
         self.guards_touched: set[tuple[int, int]] = set()
 
-    def put_account_limits(self, limits: AccountLimits) -> None:
-        """Keep the limits of an account, or none where they bound nothing."""
-        account_id = limits.account_id
-        if limits.is_empty():
-            self.account_limits.pop(account_id, None)
-        else:
-            self.account_limits[account_id] = limits
-        if limits.account_type == AccountType.MARGIN:
-            self.margin_accounts.add(account_id)
-        else:
-            self.margin_accounts.discard(account_id)
+    def stated(self, account_id: int) -> AccountLimits:
+        """The limits of an account as they were set."""
+        return self.stated_limits.get(account_id) or AccountLimits(account_id)
 
     def balance(self, account_id: int, currency: str) -> int:
         """Cash of an account in a currency."""

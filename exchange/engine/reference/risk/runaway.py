@@ -11,6 +11,7 @@ from exchange.engine.reference.state import State
 from exchange.model.command import EngageKillSwitch
 from exchange.model.enums import KillScope
 from exchange.model.market.runaway import (
+    RUNAWAY_OPERATOR,
     WARNING_BP,
     RunawayAlert,
     RunawayLimitsChanged,
@@ -19,8 +20,9 @@ from exchange.model.market.runaway import (
 )
 from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.shards import shard_share
 
-OPERATOR = "runaway-protection"
+OPERATOR = RUNAWAY_OPERATOR
 
 
 def review_touched(state: State, out: Emitter) -> None:
@@ -48,9 +50,8 @@ def _review(state: State, out: Emitter, guard: RunawayGuard) -> None:
         return
     member_id = target_id if scope == KillScope.MEMBER else state.accounts[target_id].member_id
     who = (scope, target_id, member_id)
-    for measure, value, most in zip(
-        RunawayMeasure, measures(state, guard), limits.maxima(), strict=True
-    ):
+    maxima = [shard_share(most, state.risk.shares) for most in limits.maxima()]
+    for measure, value, most in zip(RunawayMeasure, measures(state, guard), maxima, strict=True):
         if not most or value * BASIS_POINTS < most * (limits.warning_bp or WARNING_BP):
             continue
         if not counts.warned >> measure & 1:
@@ -76,7 +77,8 @@ def _judge(state: State, command: SetRunawayLimits) -> Verdict:
     return refuse(R.NO_CHANGE) if is_same else Verdict(target_id=limits.target_id)
 
 
-def _set(state: State, out: Emitter, command: SetRunawayLimits) -> None:
+def set_runaway_limits(state: State, out: Emitter, command: SetRunawayLimits) -> None:
+    """Replace or remove a set of limits."""
     limits = command.limits
     key = (limits.scope, limits.target_id)
     guards = state.risk.guards.setdefault(key, {})
@@ -90,4 +92,4 @@ def _set(state: State, out: Emitter, command: SetRunawayLimits) -> None:
     out.emit(RunawayLimitsChanged(limits))
 
 
-RUNAWAY_RULES: dict[type, AdminRule] = {SetRunawayLimits: AdminRule(_judge, _set)}
+RUNAWAY_RULES: dict[type, AdminRule] = {SetRunawayLimits: AdminRule(_judge, set_runaway_limits)}

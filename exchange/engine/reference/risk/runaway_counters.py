@@ -19,10 +19,17 @@ def start_window(state: State, guard: RunawayGuard) -> None:
     guard.counts, guard.held = RunawayCounts(limits, later(state.now_ns, limits.window_ns)), {}
     if not limits.max_loss:
         return
-    accounts = [limits.target_id]
+    accounts = state.covered_by(limits.target_id)
     if limits.scope == KillScope.MEMBER:
         accounts = [n for n, one in state.accounts.items() if one.member_id == limits.target_id]
     for account_id in accounts:
+        hold_positions(state, guard, account_id)
+
+
+def hold_positions(state: State, guard: RunawayGuard, account_id: int) -> None:
+    """Count the P&L of an account's positions from their marks now."""
+    limits = guard.counts.limits
+    if limits.max_loss:
         for number, qty in state.positions.get(account_id, {}).items():
             listing = state.listings[number]
             if listing.instrument.currency == limits.currency and (mark := quoted_mark(listing)):
@@ -101,9 +108,11 @@ def _hold(guard: RunawayGuard, number: int, qty: int, paid: int) -> None:
 def _guards(
     state: State, account_id: int, member_id: int = 0
 ) -> Iterator[tuple[tuple[int, int], RunawayGuard]]:
-    if account_id:
-        member_id = state.accounts[account_id].member_id
-    for key in ((KillScope.ACCOUNT.value, account_id), (KillScope.MEMBER.value, member_id)):
+    keys = []
+    if account := state.accounts.get(account_id):
+        member_id = account.member_id
+        keys = [(KillScope.ACCOUNT.value, x) for x in (account_id, account.parent_id)]
+    for key in (*keys, (KillScope.MEMBER.value, member_id)):
         for guard in state.risk.guards.get(key, {}).values():
             yield key, guard
 

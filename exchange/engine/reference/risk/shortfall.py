@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.family_limits import family_credit
 from exchange.engine.reference.risk.offsets import weight_of
 from exchange.engine.reference.risk.order_holds import FROZEN_DETAIL, is_frozen
 from exchange.engine.reference.risk.requirements import (
@@ -70,6 +71,21 @@ def cash_shortfall(
     return text[:TEXT_MAX]
 
 
+def credit_shortfall(
+    state: State, limits: AccountLimits, listing: Listing, when: str, used: int
+) -> str:
+    """The same for credit, with the family's figures if its limit is the one exceeded."""
+    what, figures = "credit", (used, limits.credit_limit)
+    others, limit = family_credit(state, limits.account_id, listing)
+    if others and used + others > limit:
+        what += f" of {state.main_account(limits.account_id).name} and its sub-accounts"
+        figures = used + others, limit
+    if state.risk.shares > 1:
+        what += f" on this shard (1/{state.risk.shares} of the limit)"
+    root = root_of(state, listing.instrument.currency)
+    return cash_shortfall(state, limits, f"{what} {when}", figures, root)
+
+
 def qty_shortfall(what: str, listing: Listing, needed: int, available: int) -> str:
     """As in "the order needs 100 ABC, 40 available"."""
     decimals = listing.instrument.qty_decimals
@@ -94,6 +110,8 @@ def explain(state: State, reason: int) -> str:
     if detail := state.perpetuals.refusal:
         state.perpetuals.refusal = ""
         return detail
+    if reason == R.ORDER_RATE_EXCEEDED and state.risk.shares > 1:
+        return f"too many orders; each shard allows 1/{state.risk.shares} of the member's rate"
     if reason not in _EXPLAINED or state.risk.refused is None:
         return ""
     account_id, change = state.risk.refused[0], Change(*state.risk.refused[1])
@@ -112,8 +130,8 @@ def explain(state: State, reason: int) -> str:
         figures = (then.initial(limits) + then.fees + doubt, then.equity)
         return cash_shortfall(state, limits, f"initial margin with {what}", figures, root)
     if reason == R.CREDIT_LIMIT_EXCEEDED:
-        figures = (then.worst + max(-then.equity, 0), limits.credit_limit)
-        return cash_shortfall(state, limits, "credit with this order", figures, root)
+        used = then.worst + max(-then.equity, 0)
+        return credit_shortfall(state, limits, listing, "with this order", used)
     if (account_id, root) not in state.risk.calls:
         return "margin is short in another currency"
     figures = (then.maintenance(limits), then.equity)

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 import msgspec
 
 from exchange.engine.reference.risk.day_trades import load_day_trades
+from exchange.engine.reference.risk.limits_in_force import put_account_limits
 from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.section import Section
@@ -43,11 +44,7 @@ def _load_head(state: State, row: r.RiskHeadRow) -> None:
 
 def account_limits(state: State) -> list[AccountLimits]:
     """All account limits, by account."""
-    return [limits for _, limits in sorted(state.risk.account_limits.items())]
-
-
-def _load_account_limits(state: State, row: AccountLimits) -> None:
-    state.risk.put_account_limits(row)
+    return [limits for _, limits in sorted(state.risk.stated_limits.items())]
 
 
 def member_limits(state: State) -> list[MemberLimits]:
@@ -172,7 +169,7 @@ def _load_worst_price(state: State, row: r.WorstPriceRow) -> None:
 
 RISK_SECTIONS: tuple[Section, ...] = (
     Section(r.RISK_HEAD_ROW, _head_rows, _load_head),
-    Section(ACCOUNT_LIMITS, account_limits, _load_account_limits),
+    Section(ACCOUNT_LIMITS, account_limits, put_account_limits),
     Section(MEMBER_LIMITS, member_limits, _load_member_limits),
     Section(FEE_SCHEDULE, fee_schedules, _load_fee_schedule),
     Section(RISK_REFERENCE, references, _load_reference),

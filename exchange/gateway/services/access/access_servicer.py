@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.ouch.logins import login_of
 from exchange.gateway.services.access.user_servicer import UserServicer, check_name, derived_id
 from exchange.model.store.namespaces import KEYS
@@ -37,6 +36,7 @@ from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.public_keys import checked_pem, key_type
 from exchange.rpc.access.sealed_secrets import SecretBox
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import record_page, write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.named import named_member

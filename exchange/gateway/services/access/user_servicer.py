@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.gateway.managed_records import record_page, write_record
 from exchange.gateway.policies.new_accounts import make_independent
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.store.namespaces import INVITATIONS, USERS
@@ -28,6 +27,7 @@ from exchange.rpc.access.permissions import (
 )
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import record_page, write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.named import named_account, named_member

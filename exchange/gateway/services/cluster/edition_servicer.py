@@ -7,13 +7,13 @@ import secrets
 
 from exchange.api.v1 import edition_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.gateway.managed_records import write_record
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.model.store.namespaces import POLICIES
 from exchange.model.venue.editions import default_of, parse_edition
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS, EDITION, OVERRIDES
 from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 

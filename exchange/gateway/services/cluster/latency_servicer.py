@@ -7,9 +7,9 @@ from msgspec.structs import asdict, replace
 from exchange.api.v1 import latency_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.feeds.refdata.records import Records
-from exchange.gateway.managed_records import write_record
 from exchange.model.store.namespaces import POLICIES
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 from exchange.sequencer.delay_line import DELAY_US_MAX, Fairness

@@ -23,7 +23,12 @@ from exchange.model.command import (
 from exchange.model.enums import Standing
 from exchange.model.market.corporate_action import ApplyExDate, SplitInstrument
 from exchange.model.market.instrument import Account, Member
-from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
+from exchange.model.orders.identity import (
+    LIFT_REDUCE_ONLY,
+    MAKE_INDEPENDENT,
+    MAKE_SHARED,
+    SET_REDUCE_ONLY,
+)
 from exchange.rpc.access.principal import operator_of, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.translate import admin as to
@@ -227,16 +232,19 @@ class AdminServicer(AuctionControl):
     async def UpdateAccount(
         self, request: pb.UpdateAccountRequest, call: Call
     ) -> pb.UpdateAccountResponse:
-        """Enable or disable an account, or change whether it is independent."""
+        """Enable or disable an account, or change whether it is independent or reduce-only."""
         by = self._desk.signature(call, request.request_id)
         directory = self._core.directory
         is_given = request.HasField("independent")
-        standing_of = fields.optional_enum_number if is_given else fields.enum_number
+        reduces = SET_REDUCE_ONLY if request.reduce_only else LIFT_REDUCE_ONLY
+        reduces *= request.HasField("reduce_only")
+        standing_of = fields.optional_enum_number if is_given or reduces else fields.enum_number
         command = UpdateAccount(
             **by,
             account_id=to.account_id_of_name(request.member, request.account, directory),
             standing=standing_of(request.standing, Standing, "standing"),
             independent=is_given * (MAKE_INDEPENDENT if request.independent else MAKE_SHARED),
+            reduce_only=reduces,
         )
         answer, _ = await self._desk.carry_out(command, pb.UpdateAccountResponse)
         answer.account.CopyFrom(to.describe_account(self._account(command.account_id), directory))

@@ -97,6 +97,9 @@ class MarginRequests:
 
     def _refuse_disabled(self, account: Account) -> None:
         member = self._core.directory.member(account.member_id)
-        for reason, one in (("MEMBER_DISABLED", member), ("ACCOUNT_DISABLED", account)):
+        accounts = (
+            ("ACCOUNT_DISABLED", x) for x in (account, self._core.directory.main_account(account))
+        )
+        for reason, one in (("MEMBER_DISABLED", member), *accounts):
             if one and one.standing != Standing.ACTIVE:
                 raise ClientFault(reason, f"{one.name} is disabled and can only add margin")

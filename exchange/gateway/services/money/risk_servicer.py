@@ -9,14 +9,20 @@ from typing import TypeVar
 
 from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.engine.port import Engine
-from exchange.engine.risk_pages import BEGINNING, RiskPlace, account_restrictions, next_place
+from exchange.engine.risk_pages import (
+    BEGINNING,
+    RiskPlace,
+    account_restrictions,
+    next_place,
+    stated_limits,
+)
 from exchange.engine.risk_views import PortfolioView, RiskView
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.services.money.trade_recall import recall
 from exchange.model.command import Command
 from exchange.model.money import risk_command as c
-from exchange.model.money.risk import CashDirection, RiskReference
+from exchange.model.money.risk import AccountLimits, CashDirection, RiskReference
 from exchange.model.reject import RejectReason
 from exchange.rpc.access.principal import EVERY_MEMBER, operator_of, readable_member_id
 from exchange.rpc.call import Call
@@ -227,13 +233,20 @@ class RiskServicer:
         if request.account:
             ids = (named_account(directory, member_id, request.account).account_id,)
         views, following = await self._portfolios(ids[bisect_right(ids, after) :], size)
+        mains = {view.account_id: await self._main_limits(view.account_id) for view in views}
         return pb.GetPortfolioResponse(
             header=response_header(self._core),
             portfolios=await self._core.feeds.turns.read(
-                to.describe_portfolio(view, directory) for view in views
+                to.describe_portfolio(view, directory, mains[view.account_id]) for view in views
             ),
             next_page_token=encode_page_token(following, *filters) if following else "",
         )
+
+    async def _main_limits(self, account_id: int) -> AccountLimits | None:
+        account = self._core.directory.account(account_id)
+        if account is None or not account.parent_id:
+            return None
+        return await self._core.query(lambda e: stated_limits(e.risk_settings, account.parent_id))
 
     # One account at a time, so that the market goes on between them.
     async def _portfolios(

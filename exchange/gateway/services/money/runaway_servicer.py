@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from itertools import islice
 
+from msgspec.structs import replace
+
 from exchange.api.v1 import runaway_service_pb2 as pb
 from exchange.engine.risk_views import RunawayView
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.services.risk_pages import readable
 from exchange.model.command import Command
 from exchange.model.enums import KillScope
-from exchange.model.market.runaway import RunawayLimits, SetRunawayLimits
+from exchange.model.market.runaway import RunawayLimits, RunawayMeasure, SetRunawayLimits
+from exchange.model.store.shards import shard_share
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate import margin as to
@@ -92,6 +95,10 @@ class RunawayServicer:
             notional="0",
             killed=self._directory.is_killed(limits.scope, limits.target_id),
         )
+        if (shares := self._directory.limit_shares) > 1:
+            names = (f"max_{measure.name.lower()}" for measure in RunawayMeasure)
+            share = replace(limits, **{x: shard_share(getattr(limits, x), shares) for x in names})
+            status.share.CopyFrom(to.describe_runaway_limits(share, self._directory))
         if view.window_end_ns > now_ns:
             status.window_end.FromNanoseconds(view.window_end_ns)
         if view.window_end_ns > now_ns or status.killed:  # the figures that tripped it stay

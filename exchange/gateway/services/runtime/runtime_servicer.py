@@ -18,13 +18,13 @@ from exchange.config.installed_services import service_names
 from exchange.errors import invalid
 from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Records
-from exchange.gateway.managed_records import write_record
 from exchange.model.store.namespaces import CONSUMERS, LEASES
 from exchange.rpc.access.auth import TokenAuthenticator
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.identities import invalid_token, predates_fork
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 from exchange.sequencer.ports import PRIMARY

@@ -19,16 +19,24 @@ from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, Change
 from exchange.gateway.policies.new_accounts import is_cash_only
 from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.model.command import Command, CreateAccount, CreateMember, UpdateAccount, UpdateMember
-from exchange.model.orders.identity import MAKE_INDEPENDENT, MAKE_SHARED
+from exchange.model.enums import Standing
+from exchange.model.orders.identity import (
+    LIFT_REDUCE_ONLY,
+    MAKE_INDEPENDENT,
+    MAKE_SHARED,
+    SET_REDUCE_ONLY,
+)
 from exchange.model.store import shards as model
 from exchange.model.store.namespaces import CONTROLS, COPIED, MAP, SELF, SHARED_NAMESPACES, SYMBOLS
 from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import SHARDS_MAX, SetShardNumber
 from exchange.model.store.shards import ROWS_MAX, Placement, Progress, ShardEntry
+from exchange.model.versions.rules_version import RULES_11
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate import field_checks as check
+from exchange.rpc.translate.admin import describe_account
 from exchange.rpc.translate.admin_outcome import raise_if_refused
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.header import response_header
@@ -178,6 +186,11 @@ class ShardServicer:
         for row in state.records:
             if row.namespace == CONTROLS:
                 await self._guard.replay(check.text(row.key, "key"), row.value, call)
+        if account := next(filter(self._is_too_new, state.accounts), None):
+            raise _refused(
+                f"the controls of account {account.member}/{account.name} need rules version "
+                f"{RULES_11}; run `exctl cluster upgrade --shard {self._shards.own}`",
+            )
         return pb.CopySharedStateResponse(header=response_header(self._core))
 
     def _add_row(self, state: pb.SharedState, change: Change) -> None:
@@ -193,15 +206,7 @@ class ShardServicer:
                 Member(name=member.name, standing=api_enum(member.standing), lei=member.lei)
             )
         if member and account:
-            state.accounts.append(
-                Account(
-                    account_id=account.account_id,
-                    member=member.name,
-                    name=account.name,
-                    standing=api_enum(account.standing),
-                    independent=bool(account.independent),
-                )
-            )
+            state.accounts.append(describe_account(account, self._directory))
 
     def _creations(self, state: pb.SharedState, call: Call) -> Iterable[Command]:
         directory = self._directory
@@ -241,11 +246,21 @@ class ShardServicer:
                 row.name,
             ):
                 raise _refused(f"account {row.account_id} is not {row.member}/{row.name} here")
+            if self._is_too_new(row) and row.standing != Standing.DISABLED.value:
+                continue
             if account.standing != row.standing:
                 yield UpdateAccount(row.account_id, row.standing & 0xFF, *_by(call))
             if account.independent != row.independent:
                 change = MAKE_INDEPENDENT if row.independent else MAKE_SHARED
                 yield UpdateAccount(row.account_id, 0, *_by(call), change)
+            if account.reduce_only != row.reduce_only and not self._is_too_new(row):
+                change = SET_REDUCE_ONLY if row.reduce_only else LIFT_REDUCE_ONLY
+                yield UpdateAccount(row.account_id, 0, *_by(call), reduce_only=change)
+
+    def _is_too_new(self, row: Account) -> bool:
+        """Under older rules a sub-account must keep the copied controls that home has dropped."""
+        is_old = self._directory.rules_version < RULES_11
+        return is_old and bool(row.main_account or row.reduce_only)
 
     def _record_changes(self, state: pb.SharedState, call: Call) -> Iterable[Command]:
         rows = [(row, row.value) for row in state.records] + [(row, None) for row in state.deleted]

@@ -125,17 +125,18 @@ class Hold:
         )
         if sent.reject:
             return sent.reject
-        limits = (await self._portfolio()).limits
+        portfolio = await self._portfolio()
+        limits, reduces = portfolio.limits, portfolio.reduce_only
         if await self._is_outside_collar(instrument, limits):
             return RejectReason.PRICE_OUTSIDE_COLLAR.name
-        if not (limits.account_type or _counts_orders(limits)):
+        if not (limits.account_type or reduces or _counts_orders(limits)):
             return await self._tampering(instrument)
         is_old = await self._client.rules_version() < RULES_10
         self._ctx.alarm("holds", _CANCELABLE if is_old else "")
         if is_old:
             return await self._tampering(instrument)
         fee = fee_of(instrument, child.qty, child.price * child.qty, max(fee_ppm, 0))
-        if _is_prepaid(instrument, child, limits):
+        if not reduces and _is_prepaid(instrument, child, limits):
             return await self._hold_funds(instrument, fee)
         pays_fee = limits.account_type == risk.ACCOUNT_TYPE_CASH and child.sign > 0
         return await self._hold_order(instrument, fee if pays_fee else 0)

@@ -7,17 +7,15 @@ value in the engine that the broker did not set is the venue's.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import chain
 from typing import Any
 
 import msgspec
 
-from exchange.api.v1.risk_service_pb2 import AccountLimits, GetRiskSettingsRequest
-from exchange.client.errors import ignoring
+from exchange.api.v1.risk_service_pb2 import AccountLimits
 from exchange.errors import invalid
 from exchange.model.store.namespaces import BROKER_LIMITS as NAMESPACE
 from exchange.rpc.access.kyc_status import find_account
-from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, main_account
+from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.runtime import Context
 
@@ -32,8 +30,9 @@ class Limit(msgspec.Struct, frozen=True):
 
 
 async def limits_of(ctx: Context[Any], member: str, account: str) -> AccountLimits:
-    """The limits in force."""
-    return (await ctx.home.client.portfolios(member, account))[0].limits
+    """The limits that were set on the account itself."""
+    found = (await ctx.home.client.portfolios(member, account))[0]
+    return found.own_limits if found.HasField("own_limits") else found.limits
 
 
 def _venue_limit(ctx: Context[Any], key: str, limits: AccountLimits, field: str) -> int:
@@ -50,52 +49,25 @@ async def set_broker_limits(
     key, limits = f"{member}/{account}", await limits_of(ctx, member, account)
     main, during, after = main_account(ctx.records, member, account), {}, {}
     inherited = limits if main == account else await limits_of(ctx, member, main)
+    is_linked = bool(find_account(ctx.directory, member, account).parent_id)
     for field in FIELDS:
         now = cash_text(cash_bound(getattr(limits, field), field))
-        ceiling = _venue_limit(ctx, key, limits, field)
-        if cash_text(ceiling) != now:  # the broker's value may have hidden a change of the main's
+        own = ceiling = _venue_limit(ctx, key, limits, field)
+        if is_linked or cash_text(own) != now:  # the broker's value may hide a change of the main's
             of_main = _venue_limit(ctx, f"{member}/{main}", inherited, field)
             ceiling = min(ceiling or of_main, of_main or ceiling)
-        venue, amount = cash_text(ceiling), cash_bound(wanted[field], field)
+            own = (0 if own == of_main else own) if is_linked else ceiling
+        venue, amount = cash_text(own), cash_bound(wanted[field], field)
         if wanted[field].strip() and not amount:
             raise invalid(field, "must be above 0; leave it empty for the venue's limit")
         if 0 < ceiling < amount:
-            raise invalid(field, f"{cash_text(amount)} is above the venue's limit of {venue}")
+            most = cash_text(ceiling)
+            raise invalid(field, f"{cash_text(amount)} is above the venue's limit of {most}")
         if amount and limits.max_position and field == "max_position_display":
             raise invalid(field, "the venue limits this account's positions; leave it empty")
-        setattr(limits, field, new := cash_text(amount or ceiling))
+        setattr(limits, field, new := cash_text(amount or own))
         during[field], after[field] = Limit(venue, [now, new]), Limit(venue, [new])
     if any(len(set(one.broker)) > 1 for one in during.values()):
         await ctx.put_record(NAMESPACE, key, msgspec.json.encode(during))
         await ctx.client.set_account_limits(member, account, limits)
         await ctx.put_record(NAMESPACE, key, msgspec.json.encode(after))
-
-
-async def inherit_limits(ctx: Context[Any], member: str, main: str, account: str) -> None:
-    """Give a new sub-account the limits of its main account. It stays a cash account."""
-    limits, own = await limits_of(ctx, member, main), await limits_of(ctx, member, account)
-    before = own.SerializeToString()
-    for field in chain(*INHERITED_LIMITS):
-        setattr(own, field, getattr(limits, field))
-    if record := ctx.records.get(NAMESPACE, f"{member}/{main}"):
-        await ctx.put_record(NAMESPACE, f"{member}/{account}", record.value)
-    if own.SerializeToString() != before:
-        await ctx.client.set_account_limits(member, account, own)
-
-
-async def inherit_controls(ctx: Context[Any], member: str, main: str, account: str) -> None:
-    """Add the main account's restrictions and runaway limits. Every shard must answer."""
-    main_id = find_account(ctx.directory, member, main).account_id
-    settings = await ctx.client.whole(GetRiskSettingsRequest(restricted_account_id=main_id))
-    for row in settings.restrictions:
-        if (row.member, row.account) != (member, main):
-            continue  # from a node of an earlier release, which ignores the filter
-        row.account = account
-        with ignoring("ALREADY_RESTRICTED"):
-            await ctx.client.add_restriction(row, f"inherited from {main}")
-    read = ctx.home.client.runaway_limits
-    own = {x.limits.currency for x in await read(member, account) if x.limits.account}
-    for limits in (status.limits for status in await read(member, main)):
-        if limits.account and limits.currency not in own:
-            limits.account = account
-            await ctx.client.set_runaway_limits(limits)

@@ -16,6 +16,8 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
 from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import SUB_ACCOUNTS
+from exchange.model.versions.rules_version import RULES_11
+from exchange.older_rules.new_sub_accounts import inherit_controls, inherit_limits
 from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
@@ -25,8 +27,6 @@ from exchange.rpc.translate.named import named_member
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
 from exchange.services.identity.accounts.limits import (
     FIELDS,
-    inherit_controls,
-    inherit_limits,
     set_broker_limits,
 )
 from exchange.services.identity.accounts.opening import open_account, request_id
@@ -98,7 +98,9 @@ class AccountServicer:
         name = self._managed(who, request.account, "account")
         wanted = {field: getattr(request, field) for field in FIELDS}
         async with self._changing:
-            for account in (name, *sub_accounts(ctx.records, who.member, name)):
+            subs = sub_accounts(ctx.records, who.member, name)
+            copies = subs and await self._needs_copies()
+            for account in (name, *subs) if copies else (name,):
                 await set_broker_limits(ctx, who.member, account, wanted)
                 ctx.audit("action", who, "LimitAccount", account)
         return pb.LimitAccountResponse()
@@ -149,6 +151,10 @@ class AccountServicer:
         await self._ctx.sync()
         return who
 
+    async def _needs_copies(self) -> bool:
+        """From rules version 11, the engine applies a main account's controls by itself."""
+        return await self._ctx.home.client.rules_version() < RULES_11
+
     def _family(self, who: Principal) -> list[str]:
         """An investor's accounts, the main one first. The key of a sub-account has only that."""
         user = session_user(self._ctx, who)
@@ -187,20 +193,23 @@ class AccountServicer:
             raise invalid("name", f"{label[:40]!r} must be 1 to {room} of A-Z a-z 0-9 _ -")
         for each in (main, *others):
             self._require_unblocked(member, each)
+        copies = await self._needs_copies()
         if name not in others:
             if len(others) >= (limit := ctx.config.sub_accounts_max):
                 raise ClientFault("FAILED_PRECONDITION", f"this venue allows {limit} sub-accounts")
             await open_account(ctx, member, name, who.user)
-            await inherit_limits(ctx, member, main, name)
-            await inherit_controls(ctx, member, main, name)
+            if copies:
+                await inherit_limits(ctx, member, main, name)
+                await inherit_controls(ctx, member, main, name)
             await ctx.client.call(SetKycStatusRequest(member=member, account=name, status=APPROVED))
             listed = msgspec.json.encode([*others, name])
             await ctx.put_record(SUB_ACCOUNTS, f"{member}/{main}", listed)
-            # The nodes pass changes on once they have the list. Catch up with those before that.
             if ctx.is_sharded:
                 await ctx.client.await_copies()
-            await inherit_limits(ctx, member, main, name)
-        await inherit_controls(ctx, member, main, name)
+            if copies:  # catch up with the changes from before the nodes had the list
+                await inherit_limits(ctx, member, main, name)
+        if copies:
+            await inherit_controls(ctx, member, main, name)
         if (
             kyc_status(ctx.records, find_account(ctx.directory, member, main).account_id)
             in BLOCKING
@@ -217,7 +226,8 @@ class AccountServicer:
         return pb.OwnAccount(
             name=account.name,
             main_account="" if main == account.name else main,
-            active=account.standing == Standing.ACTIVE,
+            active=self._ctx.directory.standing_of(account) == Standing.ACTIVE,
+            reduce_only=portfolio.reduce_only,
             kyc_status=kyc_status(self._ctx.records, account.account_id),
             has_profile=bool(await self._store.rows(profile)),
             cash={balance.currency: balance.cash for balance in portfolio.balances},

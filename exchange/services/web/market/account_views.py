@@ -137,6 +137,7 @@ class Portfolio(View):
     account_type: str | None
     balances: list[Balance]
     positions: list[Position]
+    reduce_only: bool = False
 
 
 @functools.cache
@@ -270,6 +271,7 @@ async def portfolio_view(markets: Markets, row: messages.Portfolio) -> Portfolio
         account_type=ACCOUNT_TYPES.get(row.limits.account_type),
         balances=[balance_view(balance) for balance in row.balances],
         positions=[_position(await markets.get(holding.symbol), holding) for holding in held],
+        reduce_only=row.reduce_only,
     )
 
 

@@ -34,7 +34,7 @@ async def test_every_shard_knows_a_sub_account_with_its_limits_and_review(tmp_pa
         for row in rows:
             await v.admin.add_restriction(row, "insider")
         await own.call(OpenAccountRequest(name="bot"))
-        for change, count in ((v.admin.remove_restriction, 4), (v.admin.add_restriction, 0)) * 2:
+        for change, count in ((v.admin.remove_restriction, 2), (v.admin.add_restriction, 0)) * 2:
             assert len((await v.admin.pinned("s2").risk_settings()).restrictions) == count
             for row in rows:
                 await change(row, "review")

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "book/order.hpp"
 #include "risk/headroom.hpp"
@@ -127,6 +128,8 @@ struct AccountEntry {
   std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
   uint32_t open_count = 0;
   bool has_limits = false;
+  bool is_disabled = false;       // itself or its main account
+  bool has_owner_checks = false;  // it has had an obligation, a family or the reduce-only setting
   bool is_swept = false;   // the margin sweep may skip it
   uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;
@@ -135,7 +138,8 @@ struct AccountEntry {
   std::vector<Stake*> stale;
   std::vector<std::pair<uint32_t, Int256>> cash;
   std::map<uint32_t, uint64_t> day_trades;
-  AccountLimits limits;
+  AccountLimits limits;  // in force (limits_in_force.hpp)
+  Bucket* rate_bucket = nullptr;
   // Kept with `totals`:
   std::map<uint32_t, PairFlows> pair_flows;  // by instrument
   std::map<uint32_t, Flow> flows;            // their sums, by asset
@@ -147,8 +151,11 @@ struct AccountEntry {
   std::map<uint32_t, Dues> dues;                                      // their sums, by currency
   std::map<uint32_t, int64_t> position_limits;                        // after splits, by instrument
   Bucket bucket;  // of an independent account
+  AccountLimits stated;             // as they were set
+  std::set<uint32_t> sub_accounts;
   std::string name;
 
+  bool has_stated() const { return stated != AccountLimits{row.account_id}; }
   Sums& total(uint32_t currency) {
     for (auto& [id, sums] : totals)
       if (id == currency) return sums;
@@ -230,8 +237,10 @@ struct MemberEntry {
   std::string name, lei;
   std::vector<uint32_t> accounts;
   bool has_limits = false;
-  MemberLimits limits;
+  MemberLimits limits, stated;  // this shard's share, and as they were set
   Bucket bucket;
+
+  bool has_stated() const { return has_limits; }
 };
 
 struct SessionEntry {

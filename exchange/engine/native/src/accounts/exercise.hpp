@@ -69,6 +69,10 @@ inline Verdict judge_delivery(State& s, const AccountLimits& limits, const Proce
 inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds& p, int64_t qty) {
   uint32_t account_id = limits.account_id, root = root_of(s, p.option->currency_id);
   i128 held = held_qty(s, account_id, *p.underlying), bought = qty * p.size;
+  if (std::string detail = would_open(s, account_id, *p.underlying, bought); !detail.empty())
+    return refuse(R::ACCOUNT_REDUCE_ONLY_, detail);
+  if (std::string detail = above_family_position(s, account_id, *p.underlying, bought); !detail.empty())
+    return refuse(R::POSITION_LIMIT_EXCEEDED_, detail);
   u128 most = std::max(magnitude(position_limit(*s.account(account_id), *p.underlying)), magnitude(held));
   if (limits.max_position && magnitude(held + bought) > most)
     return refuse(R::POSITION_LIMIT_EXCEEDED_, p.underlying->symbol);
@@ -80,9 +84,10 @@ inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds
     then = collateral(s, account_id, root);
   }
   auto credit = [](const Collateral& c) { return c.worst + max(-c.equity, 0); };
-  if (limits.credit_limit && credit(then) > max(limits.credit_limit, credit(now)))
-    return refuse(R::CREDIT_LIMIT_EXCEEDED_,
-                  cash_shortfall(s, limits, "credit after it", credit(then), limits.credit_limit, root));
+  auto [others, limit] = family_credit(s, account_id, *p.option);
+  Int256 used = credit(then);
+  if (used > credit(now) && ((limits.credit_limit && used > Int256(limits.credit_limit)) || (limit && used + others > limit)))
+    return refuse(R::CREDIT_LIMIT_EXCEEDED_, credit_shortfall(s, limits, *p.option, "after it", used));
   if (limits.account_type == AccountType::MARGIN_ && then.spare(limits) < min(now.spare(limits), 0))
     return refuse(R::INSUFFICIENT_MARGIN_, cash_shortfall(s, limits, "initial margin after it",
                                                           then.initial(limits) + then.fees, then.equity, root));

@@ -99,8 +99,11 @@ inline std::vector<Order*> ended_by(State& s, const SplitInstrument& c) {
 inline void split_limits(State& s, Emitter& out, const Listing& l, const SplitInstrument& c) {
   for (auto& a : s.accounts) {
     if (!a->limits.max_position) continue;
-    Leg leg = leg_of(s, a->row.account_id, l);
-    if (!leg.position && !leg.buy_qty && !leg.sell_qty && !a->position_limits.contains(l.id())) continue;
+    auto takes_part = [&](uint32_t id) {
+      Leg leg = leg_of(s, id, l);
+      return leg.position || leg.buy_qty || leg.sell_qty;
+    };
+    if (std::ranges::none_of(s.covered_by(a->row.account_id), takes_part) && !a->position_limits.contains(l.id())) continue;
     int64_t most = within_position_max(position_limit(*a, l) * c.num / c.den, 1);
     out.emit(PositionLimitAdjusted{a->row.account_id, l.id(), a->position_limits[l.id()] = most});
   }

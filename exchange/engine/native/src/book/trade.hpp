@@ -69,7 +69,7 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
   if (!s.reduce_only.empty()) {
     trim(s, out, buy->account_id, l.id());
     trim(s, out, sell->account_id, l.id());
-    s.moved.resize(moved_before);  // theirs are in line
+    if (s.reducing.empty()) s.moved.resize(moved_before);  // theirs are in line
   }
 }
 

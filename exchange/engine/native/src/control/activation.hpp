@@ -1,6 +1,7 @@
 // Activation of a newer rules version by an operator.
 #pragma once
 
+#include "control/inherited_copies.hpp"
 #include "control/admin.hpp"
 #include "retirement/retire.hpp"
 #include "risk/sweep.hpp"
@@ -23,9 +24,14 @@ inline void convert_state(State& s, uint32_t version) {
   schedule_sweep(s);
 }
 inline void effect(State& s, Emitter& out, const ActivateRules& c) {
-  out.emit(RulesActivated{c.version, s.rules_version});
+  uint32_t previous = s.rules_version;
+  out.emit(RulesActivated{c.version, previous});
   convert_state(s, c.version);
   follow_edition(s, out);
+  if (previous < kRules11 && c.version >= kRules11) {
+    derive_all_limits(s);
+    adopt_sub_accounts(s, out);
+  }
   for (const PoolId& pool : s.perpetuals.pools()) s.perpetuals.touched.insert(pool);  // some may need a warning
 }
 // Sets the version of a new market, which has no change to publish.

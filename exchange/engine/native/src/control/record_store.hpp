@@ -39,10 +39,18 @@ inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<Store
   return judge_write(s, c);
 }
 
+inline void follow_record(State& s, Emitter& out, std::string_view space, std::string_view key) {
+  bool is_edition = space == kPolicies && key == kEditionKey;
+  if (is_edition) follow_edition(s, out);
+  if (is_edition || space == kShardMap) derive_all_limits(s);
+}
+
 inline void store_record(State& s, Emitter& out, const PutRecord& c) {
   StoredRecord record = written(s, out, c, c.value);
   s.records.put(record);
   out.emit(RecordChanged{0, record});
+  follow_record(s, out, c.namespace_, c.key);
+  if (c.namespace_ == kSubAccounts) link_listed(s, out, c.key, c.value);
 }
 
 [[gnu::noinline]] inline void write_record(State& s, Emitter& out, const PutRecord& c, uint8_t kind) {
@@ -54,7 +62,6 @@ inline void store_record(State& s, Emitter& out, const PutRecord& c) {
   out.emit(AdminAccepted{kind, is_retry, 0, c.request_id, c.operator_});
   if (is_retry) return out.emit(RecordChanged{0, *record});
   store_record(s, out, c);
-  if (c.namespace_ == kPolicies && c.key == kEditionKey) follow_edition(s, out);
 }
 
 inline Verdict judge(State& s, const DeleteRecord& c) {
@@ -66,7 +73,7 @@ inline Verdict judge(State& s, const DeleteRecord& c) {
 inline void effect(State& s, Emitter& out, const DeleteRecord& c) {
   s.records.erase(c.namespace_, c.key);
   out.emit(RecordChanged{1, written(s, out, c, "")});
-  if (c.namespace_ == kPolicies && c.key == kEditionKey) follow_edition(s, out);
+  follow_record(s, out, c.namespace_, c.key);
 }
 
 }  // namespace lockstep

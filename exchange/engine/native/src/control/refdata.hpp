@@ -1,6 +1,7 @@
 // R1.2: instruments, members and accounts are created, changed and retired.
 #pragma once
 
+#include "control/sub_accounts.hpp"
 #include "auctions/call_end.hpp"
 #include "control/instrument_fields.hpp"
 #include "control/instrument_terms.hpp"
@@ -192,11 +193,11 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   if (l->perpetual) return perp::settle_perpetual(s, out, *l, named ? named : l->perpetual->mark, why);
   settle_finally(s, out, *l, named ? named : settlement ? settlement : final_price(*l), why);
 }
-inline void put_account_limits(State& s, const AccountLimits& limits);
 template <class Command>
 void add_account(State& s, Emitter& out, uint32_t member_id, const Command& c, bool is_independent) {
   Account a{++s.head.last_account_id, member_id, c.name, Standing::ACTIVE_, is_independent};
   s.put_account(a);
+  derive_limits(s, a.account_id);
   out.emit(AccountChanged{1, a});
   if (!c.cash_only) return;
   AccountLimits limits{a.account_id, AccountType::CASH_};
@@ -243,13 +244,16 @@ inline Verdict judge(State& s, const CreateAccount& c) {
 }
 inline void effect(State& s, Emitter& out, const CreateAccount& c) {
   add_account(s, out, c.member_id, c, c.independent);
+  link_account(s, out, s.head.last_account_id);
 }
 inline Verdict judge(State& s, const UpdateAccount& c) {
   AccountEntry* a = s.account(c.account_id);
   if (!a) return refuse(R::UNKNOWN_ACCOUNT_);
-  if (!c.independent) return judge_standing(a->row.standing, c.standing, c.account_id);
+  if (!c.independent && !c.reduce_only) return judge_standing(a->row.standing, c.standing, c.account_id);
   if (c.independent > kMakeShared) return refuse(R::INVALID_FIELD_, "independent");
-  bool is_same = a->row.independent == (c.independent == kMakeIndependent);
+  if (c.reduce_only > kLiftReduceOnly) return refuse(R::INVALID_FIELD_, "reduce_only");
+  bool is_same = c.independent != (a->row.independent ? kMakeShared : kMakeIndependent) &&
+                 c.reduce_only != (a->row.reduce_only ? kLiftReduceOnly : kSetReduceOnly);
   return judge_standing(is_same ? a->row.standing : 0, c.standing ? c.standing : a->row.standing, c.account_id);
 }
 inline void effect(State& s, Emitter& out, const UpdateAccount& c) {
@@ -260,6 +264,8 @@ inline void effect(State& s, Emitter& out, const UpdateAccount& c) {
     s.has_independent = true;
     for (Order* o : s.select(0, c.account_id, 0, 0)) o->is_independent = a->row.independent;
   }
+  if (c.reduce_only) a->row.reduce_only = c.reduce_only == kSetReduceOnly;
+  derive_limits(s, c.account_id);
   out.emit(AccountChanged{0, a->row});
 }
 

@@ -37,7 +37,7 @@ inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t s
     return R::KILL_SWITCH_ENGAGED_;
   if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
   if (Reason reason = refuse_target(s, c, o)) return reason;
-  if (s.account(o->account_id)->row.standing != Standing::ACTIVE_) return R::ACCOUNT_DISABLED_;
+  if (s.owner(o).is_disabled) return R::ACCOUNT_DISABLED_;
   if (is_killed(s, Scope{KillScope::ACCOUNT_, o->account_id},
                 Scope{KillScope::INSTRUMENT_, o->instrument_id}))
     return R::KILL_SWITCH_ENGAGED_;

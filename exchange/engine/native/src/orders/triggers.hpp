@@ -56,6 +56,7 @@ inline bool follow_listing(State& s, Emitter& out, Listing& l) {
   for (auto [account_id, instrument_id] : s.moved) {
     s.at(instrument_id).forget_idle(account_id);
     trim(s, out, account_id, instrument_id);
+    fit_account(s, out, account_id, instrument_id);
     s.calls_touched.insert(instrument_id);
   }
 }

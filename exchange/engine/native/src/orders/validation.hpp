@@ -9,10 +9,15 @@
 namespace lockstep {
 
 using Scope = std::pair<uint8_t, uint32_t>;  // KillScope and whom of it
+// The switch of a main account covers its sub-accounts.
+inline bool is_engaged(const State& s, Scope scope) {
+  uint32_t main = scope.first == KillScope::ACCOUNT_ ? s.accounts[scope.second - 1]->row.parent_id : 0;
+  return s.kill_switches.contains(scope) || (main && s.kill_switches.contains({scope.first, main}));
+}
 template <class... Scopes>
 [[gnu::always_inline]] inline bool is_killed(const State& s, Scopes... scopes) {
   if (s.kill_switches.empty()) [[likely]] return false;
-  return (... || s.kill_switches.contains(Scope(scopes)));
+  return (... || is_engaged(s, scopes));
 }
 
 // The price that an order is valued at (R8.6): without one of its own the last (else reference)
@@ -45,7 +50,7 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   if (m->row.standing != Standing::ACTIVE_) return R::MEMBER_DISABLED_;
   AccountEntry* a = s.account(o.account_id);
   if (!a || a->row.member_id != o.member_id) return R::UNKNOWN_ACCOUNT_;
-  if (a->row.standing != Standing::ACTIVE_) return R::ACCOUNT_DISABLED_;
+  if (a->is_disabled) return R::ACCOUNT_DISABLED_;
   if (session_id) {
     SessionEntry* session = s.session(session_id);
     if (!session || session->member_id != o.member_id) return R::UNKNOWN_SESSION_;

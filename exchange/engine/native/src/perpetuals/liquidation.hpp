@@ -119,6 +119,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   execute(s, out, sign > 0 ? own : met, sign > 0 ? met : own, price, qty, 0);
   s.perpetuals.liquidated = s.perpetuals.deleveraged = 0;
   note_forced(s, out, other, others);
+  fit_account(s, out, other.account_id, l.id());
   return true;
 }
 

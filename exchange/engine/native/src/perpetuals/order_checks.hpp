@@ -30,14 +30,20 @@ inline int64_t price_through(const Listing& l, int sign, const Int256& reach) {
   return as_price(signed_by(sign, reach) + l.perpetual->mark);
 }
 
-// Why a value is too large for a leverage, or "".
-inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256& value) {
+// Why a value is too large for a leverage, or "". A family counts as one.
+inline std::string above_tier(State& s, uint32_t account_id, const Listing& l, uint32_t leverage, const Int256& value) {
   Int256 cap;
   for (const MarginTier& tier : l.perpetual->terms.tiers)
     if (tier.max_leverage >= leverage) cap = tier.notional_cap;
-  if (value <= cap) return "";
-  return "leverage " + std::to_string(leverage) + " allows " + cash_text(cap) + " " + l.currency +
-         ", position and orders come to " + cash_text(value);
+  Int256 others;
+  s.each_relative(account_id, [&](uint32_t other) {
+    auto& positions = s.perpetuals.of(other).positions;
+    if (auto found = positions.find(l.id()); found != positions.end()) others += orders_of(s, found->second).worst();
+  });
+  if (value + others <= cap || !value) return "";
+  return ("leverage " + std::to_string(leverage) + " allows " + cash_text(cap) + " " + l.currency +
+          ", position and orders come to " + cash_text(value + others) +
+          (others ? " with those of the owner's other accounts" : "")).substr(0, kTextMax);
 }
 
 [[gnu::cold]] inline std::string ends_at(const std::string& what, const Listing& l, int sign, const Int256& reach) {
@@ -102,7 +108,7 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   if (reduces) return {0, "", reach};
   if (PoolWorth w = worth_of(s, p.pool()); w.surplus().negative())
     return {R::ACCOUNT_IN_MARGIN_CALL_, needs_text("maintenance margin", w.maintenance, w.equity, l.currency)};
-  if (std::string detail = above_tier(l, p.leverage, side.worst()); !detail.empty() || side.qty > kPositionMax)
+  if (std::string detail = above_tier(s, p.account_id, l, p.leverage, side.worst()); !detail.empty() || side.qty > kPositionMax)
     return {R::POSITION_LIMIT_EXCEEDED_, detail};
   Int256 needed = initial_for(p, after) - initial_for(p, before) + fee_for(s, p, price, t.qty);
   Int256 spare = available(s, p.wallet(), t.replaces);

@@ -31,8 +31,11 @@ inline std::vector<Order*> ended_by(State& s, const EngageKillSwitch& c) {
   switch (c.scope) {
     case KillScope::SESSION_:
       return s.of_session(id);
-    case KillScope::ACCOUNT_:
-      return s.select(0, id, 0, 0);
+    case KillScope::ACCOUNT_: {
+      std::vector<Order*> found;
+      for (uint32_t covered : s.covered_by(id)) s.account(covered)->each_open([&](Order* o) { found.push_back(o); });
+      return State::by_id(std::move(found));
+    }
     case KillScope::MEMBER_:
       return s.select(id, 0, 0, 0);
     case KillScope::INSTRUMENT_:
@@ -45,8 +48,11 @@ inline uint64_t ended_count(State& s, const EngageKillSwitch& c) {
   switch (c.scope) {
     case KillScope::SESSION_:
       return ended_by(s, c).size();
-    case KillScope::ACCOUNT_:
-      return s.account(id)->open_count;
+    case KillScope::ACCOUNT_: {
+      uint64_t count = 0;
+      for (uint32_t covered : s.covered_by(id)) count += s.account(covered)->open_count;
+      return count;
+    }
     case KillScope::MEMBER_:
       return s.open_within(id, 0);
     case KillScope::INSTRUMENT_:

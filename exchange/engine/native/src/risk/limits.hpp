@@ -30,19 +30,6 @@ inline const char* fault_of(const AccountLimits& l) {
   if (l.call_grace_ns > 7ull * 24 * 3'600 * 1'000'000'000) return "call_grace_ns";
   return "";
 }
-inline void put_account_limits(State& s, const AccountLimits& limits) {
-  AccountEntry& a = *s.account(limits.account_id);
-  AccountLimits none;
-  none.account_id = limits.account_id;
-  a.has_limits = limits != none;
-  a.limits = limits;
-  s.stakes.forget(a);
-  s.may_sweep |= limits.account_type == AccountType::MARGIN_;
-  if (limits.account_type == AccountType::MARGIN_)
-    s.margin_accounts.insert(limits.account_id);
-  else
-    s.margin_accounts.erase(limits.account_id);
-}
 inline Verdict judge(State& s, const SetAccountLimits& c) {
   AccountEntry* a = s.account(c.limits.account_id);
   if (!a) return refuse(R::UNKNOWN_ACCOUNT_);
@@ -50,9 +37,7 @@ inline Verdict judge(State& s, const SetAccountLimits& c) {
   if (c.limits.flags & too_new) return refuse(R::INVALID_FIELD_, "flags");
   std::string fault = fault_of(c.limits);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
-  AccountLimits former = a->limits;
-  former.account_id = c.limits.account_id;
-  return c.limits == former ? refuse(R::NO_CHANGE_) : permit(c.limits.account_id);
+  return c.limits == a->stated ? refuse(R::NO_CHANGE_) : permit(c.limits.account_id);
 }
 inline void effect(State& s, Emitter& out, const SetAccountLimits& c) {
   AccountEntry& a = *s.account(c.limits.account_id);
@@ -76,7 +61,7 @@ inline Verdict judge(State& s, const SetMemberLimits& c) {
   if (!m) return refuse(R::UNKNOWN_MEMBER_);
   std::string fault = fault_of(c.limits);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
-  MemberLimits former = m->limits;
+  MemberLimits former = m->stated;
   former.member_id = c.limits.member_id;
   return c.limits == former ? refuse(R::NO_CHANGE_) : permit(c.limits.member_id);
 }
@@ -85,7 +70,8 @@ inline void put_member_limits(State& s, const MemberLimits& limits) {
   MemberLimits none;
   none.member_id = limits.member_id;
   m.has_limits = limits != none;
-  m.limits = limits;
+  m.stated = limits;
+  derive_rates(s, m);
 }
 inline void effect(State& s, Emitter& out, const SetMemberLimits& c) {
   put_member_limits(s, c.limits);

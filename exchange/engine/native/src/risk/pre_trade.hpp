@@ -8,6 +8,7 @@
 #include "risk/order_holds.hpp"
 #include "risk/rate.hpp"
 #include "risk/pair_funds.hpp"
+#include "risk/reduce_only_accounts.hpp"
 #include "risk/restrict.hpp"
 #include "risk/stale_positions.hpp"
 #include "accounts/trade_booking.hpp"
@@ -16,7 +17,8 @@ namespace lockstep {
 
 // What an order or replace would add to the open orders of its account.
 struct Ask {
-  uint32_t member_id, account_id;
+  uint32_t flags;  // of a new or replaced order, else 0
+  uint32_t account_id;
   Listing& listing;
   int64_t order_qty;
   Change change;
@@ -46,24 +48,6 @@ inline bool adds_nothing(const AccountLimits& limits, const Ask& ask) {
   const Change& c = ask.change;
   i128 closable = c.side == Side::BUY_ ? -line.qty : line.qty;
   return c.qty > 0 && open_qty(s, ask.account_id, line, c.side) + c.qty > closable;
-}
-
-// A quantity limit in base units of `l`. A displayed one counts millionths of a displayed unit.
-inline i128 base_limit(int64_t limit, bool is_displayed, const Listing& l) {
-  if (!is_displayed) return limit;
-  i128 scaled = limit;
-  for (int n = 0; n < l.instrument.qty_decimals; ++n) scaled *= 10;
-  return scaled / 1'000'000;
-}
-inline bool is_order_too_large(const AccountLimits& limits, const Listing& l, int64_t qty) {
-  return limits.max_order_qty &&
-         qty > base_limit(limits.max_order_qty, limits.flags & AccountFlag::DISPLAY_ORDER_QTY_, l);
-}
-
-// An account's `max_position` in base units of an instrument, adjusted for its splits.
-inline i128 position_limit(const AccountEntry& a, const Listing& l) {
-  if (auto found = a.position_limits.find(l.id()); found != a.position_limits.end()) [[unlikely]] return found->second;
-  return base_limit(a.limits.max_position, a.limits.flags & AccountFlag::DISPLAY_POSITION_, l);
 }
 
 inline int64_t adv_of(const State& s, Listing& l) {
@@ -194,12 +178,34 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return note_refusal(s, ask, reason);
 }
 
+// The checks of accounts that are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14).
+[[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
+  const Change& c = ask.change;
+  uint32_t id = ask.account_id;
+  if (is_frozen(s, id)) return frozen_reason(a.limits, c.side);
+  if (!a.row.parent_id && !a.row.reduce_only && a.sub_accounts.empty()) return 0;
+  auto is_refused = [&](const std::string& detail) {
+    if (!detail.empty()) s.perpetuals.refusal = detail;
+    return !detail.empty();
+  };
+  i128 more = std::max<i128>(c.qty, 0) * (c.side == Side::BUY_ ? 1 : -1);
+  if (ask.flags & OrderFlag::REDUCE_ONLY_) {
+    if (s.reducing.contains(id)) s.moved.push_back({id, c.instrument_id});  // its other orders make room after this command
+  } else if (is_refused(would_open(s, id, ask.listing, more))) {
+    return R::ACCOUNT_REDUCE_ONLY_;
+  }
+  if (more && is_above_main_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+  if (is_refused(above_family_position(s, id, ask.listing, more))) return R::POSITION_LIMIT_EXCEEDED_;
+  return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
+}
+
 // R8.9 to R8.13.
 [[gnu::hot]] inline Reason refuse_exposure(State& s, const Ask& ask) {
   const AccountLimits* limits = limits_of(s, ask.account_id);
   if (!limits || adds_nothing(*limits, ask)) return 0;
-  if (is_frozen(s, ask.account_id)) [[unlikely]] return note_refusal(s, ask, frozen_reason(*limits, ask.change.side));
   AccountEntry& a = *s.account(ask.account_id);
+  if (a.has_owner_checks) [[unlikely]]
+    if (Reason r = refuse_owner(s, a, ask)) return note_refusal(s, ask, r);
   Line& line = s.line_of(a, ask.change.instrument_id);
   if (Reason r = refuse_position(s, *limits, ask, line)) return r;
   if (ask.listing.perpetual) return 0;
@@ -233,7 +239,10 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
     change.orders = o.is_suspended();
     stop_price = o.terms().stop_price;
   }
-  return refuse_exposure(s, {o.member_id, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price});
+  std::string detail = s.perpetuals.refusal;
+  Reason reason = refuse_exposure(s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price});
+  s.perpetuals.refusal = detail;  // no rejection reports this one
+  return reason;
 }
 
 // A reduce-only order adds only what other such orders leave of the position.
@@ -257,7 +266,7 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
   Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
   Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
   Change change{o.instrument_id, o.side, within_position(s, o, twin, more.qty), value, 1};
-  return refuse_exposure(s, {o.member_id, o.account_id, l, o.order_qty, change, worst, o.price, t.stop_price});
+  return refuse_exposure(s, {o.flags, o.account_id, l, o.order_qty, change, worst, o.price, t.stop_price});
 }
 
 // The rungs for what a replace makes of a live order; what only reduces passes.
@@ -291,7 +300,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
                     s.twin_of(o));
   Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
   Change change{o->instrument_id, o->side, within_position(s, *o, s.twin_of(o), more.qty), value};
-  return refuse_exposure(s, {o->member_id, o->account_id, l, order_qty, change, worst, price, terms.stop_price});
+  return refuse_exposure(s, {o->flags, o->account_id, l, order_qty, change, worst, price, terms.stop_price});
 }
 
 }  // namespace lockstep

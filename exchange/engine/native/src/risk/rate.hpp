@@ -13,11 +13,6 @@ inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_
   i128 level = static_cast<i128>(b.level) + static_cast<i128>(now_ns - b.ts_ns) * rate;
   return level < full ? level : full;
 }
-// An independent account has a bucket of its own in place of its member's.
-inline Bucket& bucket_of(State& s, MemberEntry& m, uint32_t account_id) {
-  AccountEntry& a = *s.account(account_id);
-  return a.row.independent ? a.bucket : m.bucket;
-}
 // A list that is larger than the bucket needs it full.
 [[gnu::always_inline]] inline uint64_t level_needed(uint64_t count, uint64_t rate, uint64_t burst) {
   return count == 1 ? kToken : std::min(count, burst ? burst : rate) * kToken;
@@ -27,7 +22,7 @@ inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, 
   MemberEntry* m = s.member(member_id);
   if (!m || !m->has_limits) return false;
   const MemberLimits& l = m->limits;
-  if (l.order_rate && bucket_level(bucket_of(s, *m, account_id), l.order_rate, l.order_burst, s.now_ns()) <
+  if (l.order_rate && bucket_level(*s.account(account_id)->rate_bucket, l.order_rate, l.order_burst, s.now_ns()) <
                           level_needed(count, l.order_rate, l.order_burst))
     return true;
   if (!l.session_rate || !session_id) return false;
@@ -44,7 +39,7 @@ inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, 
     i128 level = bucket_level(b, rate, burst, s.now_ns());
     b = {true, level > kToken ? static_cast<uint64_t>(level - kToken) : 0, s.now_ns()};
   };
-  if (l.order_rate) take(bucket_of(s, *m, account_id), l.order_rate, l.order_burst);
+  if (l.order_rate) take(*s.account(account_id)->rate_bucket, l.order_rate, l.order_burst);
   if (l.session_rate && session_id)
     if (SessionEntry* session = s.session(session_id))
       take(session->bucket, l.session_rate, l.session_burst);

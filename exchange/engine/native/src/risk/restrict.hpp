@@ -12,6 +12,8 @@ inline bool is_restricted(const State& s, uint32_t member, uint32_t account, uin
     return true;
   auto& rows = s.restrictions;
   if (rows.empty()) [[likely]] return false;
+  uint32_t main = s.accounts[account - 1]->row.parent_id;
+  if (main && (rows.contains({0, main, 0}) || rows.contains({0, main, instrument}))) return true;
   return rows.contains({member, 0, 0}) || rows.contains({0, account, 0}) ||
          rows.contains({0, 0, instrument}) || rows.contains({member, 0, instrument}) ||
          rows.contains({0, account, instrument});

@@ -1,6 +1,7 @@
 // R9.5: runaway limits raise a warning, and then engage the kill switch of their target.
 #pragma once
 
+#include "risk/limits_in_force.hpp"
 #include "control/instrument_fields.hpp"
 #include "risk/killswitch.hpp"
 
@@ -24,10 +25,10 @@ inline void review(State& s, Emitter& out, RunawayGuard& guard) {
   if (s.kill_switches.contains({l.scope, l.target_id})) return;
   uint32_t member_id = l.scope == KillScope::MEMBER_ ? l.target_id : s.account(l.target_id)->row.member_id;
   const std::tuple<uint8_t, const char*, Int256, Int256> measures[] = {
-      {RunawayMeasure::LOSS_, "loss", loss_of(s, guard), l.max_loss},
-      {RunawayMeasure::NOTIONAL_, "notional", counts.notional, l.max_notional},
-      {RunawayMeasure::EXECUTIONS_, "executions", counts.executions, l.max_executions},
-      {RunawayMeasure::REJECTIONS_, "rejections", counts.rejections, l.max_rejections}};
+      {RunawayMeasure::LOSS_, "loss", loss_of(s, guard), shard_share(s, l.max_loss)},
+      {RunawayMeasure::NOTIONAL_, "notional", counts.notional, shard_share(s, l.max_notional)},
+      {RunawayMeasure::EXECUTIONS_, "executions", counts.executions, shard_share(s, l.max_executions)},
+      {RunawayMeasure::REJECTIONS_, "rejections", counts.rejections, shard_share(s, l.max_rejections)}};
   for (auto& [measure, name, value, most] : measures) {
     if (!most || times(value, kBasisPoints) < times(most, l.warning_bp ? l.warning_bp : kWarningBp)) continue;
     RunawayAlert alert{l.scope, l.target_id, member_id, measure, 0, value, most, l.currency};

@@ -12,22 +12,30 @@ inline void hold(RunawayGuard& guard, uint32_t instrument_id, const Int256& qty,
   if (!(guard.held[instrument_id] += qty)) guard.held.erase(instrument_id);
 }
 
+// Counts the P&L of an account's positions from their marks now.
+inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
+  const RunawayLimits& limits = guard.counts.limits;
+  if (limits.max_loss)
+    for (const Line* line : s.account(account_id)->lines())
+      if (const Listing& l = s.at(line->instrument_id); line->qty && l.currency == limits.currency && l.quoted_mark())
+        hold(guard, l.id(), line->qty, marked_value(l, line->qty));
+}
+
 // Counts from zero. The loss counts from the positions at their marks now.
 [[gnu::noinline]] inline void start_window(State& s, RunawayGuard& guard) {
   const RunawayLimits limits = guard.counts.limits;
   guard = {{limits, later(s.now_ns(), limits.window_ns)}, {}};
   if (!limits.max_loss) return;
   bool is_member = limits.scope == KillScope::MEMBER_;
-  for (uint32_t account_id : is_member ? s.member(limits.target_id)->accounts : std::vector{limits.target_id})
-    for (const Line* line : s.account(account_id)->lines())
-      if (const Listing& l = s.at(line->instrument_id); line->qty && l.currency == limits.currency && l.quoted_mark())
-        hold(guard, l.id(), line->qty, marked_value(l, line->qty));
+  for (uint32_t account_id : is_member ? s.member(limits.target_id)->accounts : s.covered_by(limits.target_id))
+    hold_positions(s, guard, account_id);
 }
 
-// The guards of an account (0 = none) and its member.
+// The guards of an account (0 = none), its main account and its member.
 template <class F>
 void each_guard(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   s.runaway.each_of({KillScope::ACCOUNT_, account_id}, f);
+  if (uint32_t main = account_id ? s.account(account_id)->row.parent_id : 0) s.runaway.each_of({KillScope::ACCOUNT_, main}, f);
   s.runaway.each_of({KillScope::MEMBER_, account_id ? s.account(account_id)->row.member_id : member_id}, f);
 }
 

@@ -1,26 +1,14 @@
 // The figures behind a rejection for funds: what is needed, what there is, and what uses it.
 #pragma once
 
-#include "risk/collateral.hpp"
+#include "risk/family_limits.hpp"
 #include "risk/order_holds.hpp"
 #include "risk/stale_positions.hpp"
 
 namespace lockstep {
 
-inline constexpr size_t kNamedMax = 3, kTextMax = 200;
+inline constexpr size_t kNamedMax = 3;
 
-// A number with at least `shown` decimals, and no trailing zeros beyond them.
-[[gnu::cold]] inline std::string number_text(const Int256& units, size_t decimals, size_t shown = 0) {
-  std::string text;
-  for (Int256 left = abs(units); left || text.size() <= decimals;) {
-    Int256 tens = floor_div(left, 10);
-    text.insert(text.begin(), static_cast<char>('0' + (left - times(tens, 10)).w[0]));
-    left = tens;
-  }
-  for (; decimals > shown && text.back() == '0'; --decimals) text.pop_back();
-  if (decimals) text.insert(text.size() - decimals, 1, '.');
-  return units.negative() ? '-' + text : text;
-}
 inline std::string price_text(const Listing& l, int64_t price) {
   return number_text(price - l.instrument.price_offset, l.instrument.price_decimals);
 }
@@ -57,6 +45,20 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   std::partial_sort(ranked.begin(), ranked.begin() + static_cast<ptrdiff_t>(named), ranked.end());
   for (size_t at = 0; at < named; ++at) text += (at ? ", " : "; used by ") + s.at(ranked[at].second).symbol;
   return text.substr(0, kTextMax);
+}
+
+// The same for credit, with the family's figures if its limit is the one exceeded.
+[[gnu::cold]] inline std::string credit_shortfall(State& s, const AccountLimits& limits, const Listing& l, const char* when, Int256 used) {
+  std::string what = "credit";
+  auto [others, limit] = family_credit(s, limits.account_id, l);
+  if (others && used + others > limit) {
+    what += " of " + s.main_account(limits.account_id).name + " and its sub-accounts";
+    used += others;
+  } else {
+    limit = limits.credit_limit;
+  }
+  if (s.shares > 1) what += " on this shard (1/" + std::to_string(s.shares) + " of the limit)";
+  return cash_shortfall(s, limits, what + " " + when, used, limit, root_of(s, l.currency_id));
 }
 
 // As in "the order needs 100 ABC, 40 available".
@@ -97,6 +99,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 // The detail of the rejection that the pre-trade checks have just given; "" if it has none.
 [[gnu::noinline]] inline std::string explain(State& s, Reason reason) {
   if (!s.perpetuals.refusal.empty()) return std::exchange(s.perpetuals.refusal, {});
+  if (reason == R::ORDER_RATE_EXCEEDED_ && s.shares > 1)
+    return "too many orders; each shard allows 1/" + std::to_string(s.shares) + " of the member's rate";
   bool is_cash = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_POSITION_;
   bool is_pooled = reason == R::INSUFFICIENT_MARGIN_ || reason == R::CREDIT_LIMIT_EXCEEDED_ ||
                    reason == R::ACCOUNT_IN_MARGIN_CALL_ || reason == R::STALE_PRICE_;
@@ -115,7 +119,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
     return cash_shortfall(s, limits, "initial margin with holdings at stale prices",
                           then.initial(limits) + then.fees + stale_margin(s, limits, root), then.equity, root);
   if (reason == R::CREDIT_LIMIT_EXCEEDED_)
-    return cash_shortfall(s, limits, "credit with this order", then.worst + max(-then.equity, 0), limits.credit_limit, root);
+    return credit_shortfall(s, limits, s.at(c.instrument_id), "with this order", then.worst + max(-then.equity, 0));
   if (!is_in_margin_call(s, account_id, root)) return "margin is short in another currency";
   return cash_shortfall(s, limits, "maintenance margin", then.maintenance(limits), then.equity, root);
 }

@@ -133,6 +133,8 @@ class SnapshotReader {
     load_sessions();
     section<Member>([&](const Member& r) { s.put_member(r); });
     section<Account>([&](const Account& r) { s.put_account(r); });
+    for (auto& a : s.accounts)
+      if (a->row.parent_id) known(s.account(a->row.parent_id), "account").sub_accounts.insert(a->row.account_id);
     section<SessionRow>([&](const SessionRow& r) {
       s.sessions[r.session_id] = {r.session_id, r.member_id, r.cancel_on_disconnect, {}};
     });
@@ -195,6 +197,7 @@ class SnapshotReader {
       });
     }
     s.link_options();
+    derive_all_limits(s);
     s.halts_touched.clear();
     index_open_orders();
     for (auto& l : s.listings) {

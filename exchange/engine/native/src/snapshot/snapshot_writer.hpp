@@ -309,11 +309,11 @@ class SnapshotWriter {
     end();
     begin();
     for (auto& a : s_.accounts)
-      if (a->has_limits) row(a->limits);
+      if (a->has_stated()) row(a->stated);
     end();
     begin();
     for (auto& m : s_.members)
-      if (m->has_limits) row(m->limits);
+      if (m->has_stated()) row(m->stated);
     end();
     begin();
     for (auto& [key, f] : s_.fees) row(f);

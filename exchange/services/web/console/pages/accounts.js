@@ -92,7 +92,10 @@ function columnsFor(me, button) {
       numeric: true,
       value: (row) => lines(Object.entries(row.cash).sort().map(cash)),
     },
-    { title: "Limits", value: (row) => lines(limits(row)) },
+    {
+      title: "Limits",
+      value: (row) => lines([...(row.reduceOnly ? ["Reduce-only"] : []), ...limits(row)]),
+    },
     !me.account && {
       title: "Identity check",
       value: (row) => html`<${ReviewStatus} status=${row.kycStatus} />`,

@@ -20,6 +20,7 @@ const TERMS = [
   "standing",
   "account_type",
   "independent",
+  "reduce_only",
   "credit_limit",
   "max_position",
   "max_order_qty",

@@ -11,12 +11,12 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.api.v1.runaway_service_pb2 import RunawayLimits, SetRunawayLimitsRequest
-from exchange.engine.risk_pages import RiskPlace, account_restrictions
+from exchange.engine.risk_pages import account_restrictions, stated_limits
 from exchange.errors import ClientFault
-from exchange.gateway.policies.sub_account_stops import is_inherited, mark_inherited
 from exchange.model.enums import KillScope
-from exchange.model.money.risk import AccountLimits
 from exchange.model.store.shards import MIRROR
+from exchange.model.versions.rules_version import RULES_11
+from exchange.older_rules.sub_account_stops import is_inherited, mark_inherited
 from exchange.rpc.access.kyc_status import find_account
 from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, sub_accounts
 from exchange.rpc.call import Call, Handler
@@ -50,7 +50,8 @@ class SubAccountLimits:
             return handler
 
         async def handle(request: Any, call: Call) -> Any:
-            if call.routing == MIRROR or not self._may_have_relatives(request):
+            is_covered = self._directory.rules_version >= RULES_11
+            if is_covered or call.routing == MIRROR or not self._may_have_relatives(request):
                 return await handler(request, call)
             async with self._changing:
                 return await wrapper(handler, request, call)
@@ -154,10 +155,8 @@ class SubAccountLimits:
         return response
 
     async def _limits_of(self, account: int) -> pb.AccountLimits:
-        place = RiskPlace("account_limits", (account - 1, 0, 0))
-        view = await self._core.query(lambda engine: engine.risk_settings(place, 1))
-        rows = (row for row in view.account_limits if row.account_id == account)
-        return describe_limits(next(rows, AccountLimits(account)), self._directory)
+        limits = await self._core.query(lambda engine: stated_limits(engine.risk_settings, account))
+        return describe_limits(limits, self._directory)
 
 
 def _is_identity(call: Call) -> bool:

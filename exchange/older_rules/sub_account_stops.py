@@ -12,12 +12,13 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest
 from exchange.errors import ClientFault
-from exchange.gateway.managed_records import write_record
 from exchange.model.enums import KillScope, Standing
 from exchange.model.store.namespaces import GATES, INHERITED
+from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.access.kyc_status import SUSPENDED, Gate, find_account
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call, Handler
+from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 
 KILLED, DISABLED = "killed", "disabled"
@@ -45,7 +46,7 @@ class SubAccountStops:
         else:
             kind, applies = KILLED, request.target.scope == KillScope.ACCOUNT
             stops = rpc == "EngageKillSwitch"
-        if not applies:
+        if not applies or self._directory.rules_version >= RULES_11:
             return await handler(request, call)
         async with self._changing:
             try:

@@ -1,0 +1,58 @@
+"""Limits and account controls on two shards: ABC trades on s1, XYZ on s2."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.api.v1.admin_service_pb2 import KillTarget
+from exchange.client.messages import AccountLimits, RunawayLimits
+from exchange.model.reject import RejectReason as R
+from exchange.model.versions.rules_version import RULES_10
+from exchange.node.market.active_rules import ActiveRules
+from tests.shard_rig import sharded
+from tests.waiting import eventually
+
+
+async def test_each_shard_allows_its_share_of_the_credit(tmp_path):
+    async with sharded(tmp_path, edition="0.3") as v:
+        alice = v.client("alice")
+        await v.admin.set_account_limits("alice", "alice", AccountLimits(credit_limit="1000"))
+        assert not (await alice.submit_order("XYZ", "buy", 40, "25", tif="ioc")).reject_reason
+        await v.admin.set_edition("0.4")
+        for symbol, qty, price in (("ABC", 5, "100"), ("XYZ", 20, "25")):
+            assert not (await alice.submit_order(symbol, "buy", qty, price)).reject_reason
+            text = str(await alice.submit_order(symbol, "buy", qty, price))
+            assert "(1/2 of the limit) with this order needs 1000.00 USD, 500.00 available" in text
+        (shown,) = await alice.portfolios()
+        assert (shown.limits.credit_limit, shown.credit_share) == ("1000", "500")
+
+
+async def test_a_trip_at_one_shards_share_stops_all_until_it_is_released(tmp_path):
+    async with sharded(tmp_path) as v:
+        alice, home = v.client("alice"), v.admin.pinned("s1")
+        limits = RunawayLimits(member="alice", window_ns=10**12, max_rejections=4)
+        await v.admin.set_runaway_limits(limits)
+        assert [x.share.max_rejections for x in await v.admin.runaway_limits()] == [2, 2]
+        for _ in range(2):
+            assert not (await alice.submit_order("ABC", "buy", 1, "100")).reject_reason
+            for _ in range(2):
+                assert (await alice.submit_order("XYZ", "buy", 1, "25.0001")).reject_reason
+            (switch,) = await eventually(home.list_kill_switches)
+            assert switch.reason == "the limit on rejections was reached on shard s2"
+            target = KillTarget(scope="KILL_SCOPE_MEMBER", member="alice")
+            await v.admin.release_kill_switch(target, "fixed")
+            assert not await v.admin.list_kill_switches()
+
+
+@pytest.mark.slow
+async def test_reduce_only_reaches_a_shard_once_it_has_the_rules(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_10)
+    async with sharded(tmp_path) as v:
+        home, second = v.operator(routed=False), v.shards["s2"]
+        await home.upgrade_rules()
+        await home.set_reduce_only("alice", "alice")
+        await eventually(lambda: "`exctl cluster upgrade --shard s2`" in v.alarms.get("s2", ""))
+        await second.operator(routed=False).upgrade_rules()
+        await eventually(lambda: not v.alarms["s2"])
+        result = await v.client("alice").submit_order("XYZ", "buy", 1, "25")
+        assert result.reject_reason == R.ACCOUNT_REDUCE_ONLY
