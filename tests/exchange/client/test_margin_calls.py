@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from exchange.api.v1.common_pb2 import REJECT_REASON_KILL_SWITCH_ENGAGED
+from exchange.api.v1.common_pb2 import REJECT_REASON_KILL_SWITCH_ENGAGED, Instrument
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_CASH, ACCOUNT_TYPE_MARGIN
 from exchange.client import ClientError, instrument
 from exchange.client.messages import (
@@ -241,5 +241,7 @@ async def test_a_withheld_settlement_is_an_alarm_until_its_price_is_stated(ops, 
         return not await is_withheld()
 
     await eventually(is_withheld)
-    await ops.update_instrument("F", reference_price="50")
+    await ops.update_instrument(
+        Instrument(symbol="F", reference_price=50 * 10**9), fields=["reference_price"]
+    )
     await eventually(is_paid)
