@@ -53,6 +53,8 @@ inline constexpr uint32_t kSliceWarnings = 32;
 inline constexpr uint32_t kProtectionBp = 1000;
 inline constexpr uint32_t kProtectionMaxBp = 9000;
 inline constexpr uint32_t kGuardSteps = 10;
+inline constexpr uint32_t kUnclearedMax = 20000;
+inline constexpr uint32_t kDigitsMax = 19;
 inline constexpr uint32_t kThinVolume = 100;
 inline constexpr uint32_t kWholeRate = 100000000;
 inline constexpr uint32_t kPerpetualRateMax = 50000000;
@@ -63,6 +65,7 @@ inline constexpr uint64_t kMarkValidMaxNs = 604800000000000ull;
 inline constexpr uint64_t kSliceGapNs = 4000000ull;
 inline constexpr uint64_t kWarningRepeatNs = 3600000000000ull;
 inline constexpr uint64_t kCancelSkewNs = 5000000000ull;
+inline constexpr uint64_t kBriefHoldNs = 60000000000ull;
 inline constexpr uint64_t kGuardReviewNs = 1000000000ull;
 inline constexpr uint64_t kLimitWindowNs = 300000000000ull;
 inline constexpr uint64_t kLimitStateNs = 15000000000ull;
@@ -78,6 +81,7 @@ inline constexpr std::string_view kCurrenciesByDecimals[] = {
     " CLF UYW ",
 };
 
+inline constexpr std::string_view kExDates = "clearing.ex_date", kClearingProgress = "clearing.progress", kHeldThrough = "held_through", kCollectsInterest = "interest", kInterestPrefix = "interest:";
 inline constexpr std::string_view kPolicies = "auth.policy", kEditionKey = "edition";
 inline constexpr std::string_view kProtectingEditions[] = {R"("0.4")"};
 inline constexpr std::string_view kDividingEditions[] = {R"("0.4")"};
@@ -153,9 +157,9 @@ enum : int { NONE_ = 1, INSTRUMENT_ = 2, MARKET_ = 3 };
 constexpr bool is_BreakerScope(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
 namespace HaltScope {
-enum : int { INSTRUMENT_ = 1, BREAKER_ = 2, ASSET_CLASS_ = 4, MARKET_ = 8, MARKET_BREAKER_ = 16, UNDERLYING_ = 32 };
+enum : int { INSTRUMENT_ = 1, BREAKER_ = 2, ASSET_CLASS_ = 4, MARKET_ = 8, MARKET_BREAKER_ = 16, UNDERLYING_ = 32, EX_DATE_ = 64 };
 }
-constexpr bool is_HaltScope(int64_t v) { return v == 1 || v == 2 || v == 4 || v == 8 || v == 16 || v == 32; }
+constexpr bool is_HaltScope(int64_t v) { return v == 1 || v == 2 || v == 4 || v == 8 || v == 16 || v == 32 || v == 64; }
 
 namespace ClosingPriceSource {
 enum : int { CLOSING_AUCTION_ = 1, LAST_TRADE_ = 2, REFERENCE_ = 3 };

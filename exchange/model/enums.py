@@ -218,7 +218,7 @@ class HaltScope(IntEnum):
     """RULEBOOK R7.3, R7.4: what holds an instrument halted, operators and the breaker.
 
     Each is a bit, that of the narrowest scope first. UNDERLYING holds an option, and ends when its
-    underlying trades again.
+    underlying trades again. EX_DATE ends when clearing has applied a corporate action.
     """
 
     INSTRUMENT = 1
@@ -227,6 +227,7 @@ class HaltScope(IntEnum):
     MARKET = 8
     MARKET_BREAKER = 16
     UNDERLYING = 32
+    EX_DATE = 64
 
 
 class ClosingPriceSource(IntEnum):

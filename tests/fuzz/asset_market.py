@@ -18,7 +18,8 @@ from exchange.model.money.transfer import SetWithdrawalHold, Transfer, TransferL
 from exchange.model.orders.quote_protection import QuoteProtection, SetQuoteProtection
 from exchange.model.orders.term_table import LOW_FLAGS
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
-from exchange.model.store.record_store import DeleteRecord, PutRecord
+from exchange.model.store.namespaces import CLEARING_PROGRESS, EX_DATES
+from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import MoveFunds
 from exchange.model.units import CASH_SCALE, LARGE_QTY_MAX
 from tests.recorder import ABC, START_NS
@@ -255,10 +256,24 @@ class AssetMarket:
             rc.CorrectTrade(self.trades, self.price(), 0, *by, "why"),
             PutRecord(*record, self.pick(b"", b"\xff"), self.pick("same", by[0]), "op"),
             DeleteRecord(*record, *by),
+            self.clearing(),
             MoveFunds(
                 account, self.pick(amount, -amount, 0), PutRecord(*record, b"", *by), asset, *by, ""
             ),
         )
+
+    def clearing(self):
+        due_ns = self.engine().now_ns + self.pick(-100, 0, 1, 50) * SECOND
+        held = [row.key for row in self.engine().records(EX_DATES, "", 1)]
+        if held and self.pick(0, 1, 1):
+            return DeleteRecord(ANY_VERSION, EX_DATES, held[0], *self.by())
+        *name, number = self.pick(
+            (EX_DATES, str(self.pick(*self.favoured, "04", 2**32 + 4)), due_ns),
+            (CLEARING_PROGRESS, "held_through", self.trades - self.pick(-1, 0, 3, 50)),
+            (CLEARING_PROGRESS, "interest", 1),
+        )
+        value = self.pick(*[b"%d" % number] * 9, b"9" * 20)
+        return PutRecord(ANY_VERSION, *name, value, *self.by())
 
     def control(self):
         number, by = self.pick(*self.favoured), self.by()

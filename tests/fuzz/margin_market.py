@@ -72,6 +72,7 @@ class MarginMarket(AssetMarket):
         found = super().commands()
         if self.chance.random() < 0.5:
             draw = self.pick(
+                self.clearing,
                 *(self.terms, self.marks, self.marks, self.marks, self.owed, self.exercise),
                 *(self.exercise, self.matching, self.runaway, self.release, self.release),
                 *(self.limits, self.fees, self.pause, self.ex_date, self.bust, self.move_stop),

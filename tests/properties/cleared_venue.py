@@ -22,9 +22,9 @@ from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.market.instrument import mask_of
 from exchange.model.money.transfer import OUTSIDE, Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.reject import RejectReason
-from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_REQUESTS, EX_DATES
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
-from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.versions.rules_version import ActivateRules
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing import requests
@@ -130,6 +130,11 @@ class ClearedVenue:
             case "exercise":
                 terms = given["account"], given["option"], given["qty"], int(given["cash_settled"])
                 return [ExerciseOption(*terms, *by, reason)]
+            case "hold_ex_date":
+                name, due_ns = (ANY_VERSION, EX_DATES, str(given["held"])), given["due_ns"]
+                return [
+                    PutRecord(*name, b"%d" % due_ns, *by) if due_ns else DeleteRecord(*name, *by)
+                ]
             case "lower_bids":
                 return [ApplyExDate(key, 1, 1, given["dividend"], *by, reason)]
             case "split":

@@ -23,7 +23,6 @@ FAULTS_OF_RULES_10 = {
     "option's expiry at a false price": 196,
 }
 """A seed for each. After a change to the moves, take new ones from a search with `--rules 10`."""
-OF_CLEARING = ("close-out", "buy-in", "compensation", "option's expiry")
 
 
 @pytest.mark.parametrize(("kind", "seed"), FAULTS_OF_RULES_10.items())
@@ -35,13 +34,11 @@ def test_the_search_finds_the_faults_of_rules_10(kind, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
-def test_the_search_finds_no_fault_of_the_engine_under_the_newest_rules(engine):
+def test_the_search_finds_no_fault_under_the_newest_rules(engine):
     seen = Counter()
     for seed in {*FAULTS_OF_RULES_10.values(), *range(10 if engine == "reference" else 60)}:
         found = play(seed, NEWEST_RULES, engine, seen, PriceAdversary)
-        assert all(kind.startswith(OF_CLEARING) for kind in found), "\n".join(
-            map(str, found.values())
-        )
+        assert not found, "\n".join(map(str, found.values()))
     assert seen.keys() >= {"liquidation", "variation", "close-out", "stop fill", "coupon"}
 
 
@@ -51,6 +48,11 @@ def test_a_buy_in_uses_the_supplied_mark_and_a_withheld_expiry_takes_a_price():
 
 
 @pytest.mark.slow
-@pytest.mark.xfail(strict=True, reason="without a supplied mark, clearing uses the last trade")
 def test_clearing_pays_on_no_single_print():
     assert not any(play(seed, NEWEST_RULES, player=PriceAdversary) for seed in (8, 119, 196))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", BUILT_ENGINES)
+def test_no_variation_is_paid_on_an_average_that_the_market_has_left(engine):
+    assert not any(play(seed, NEWEST_RULES, engine, player=PriceAdversary) for seed in (287, 323))

@@ -216,6 +216,7 @@ class HaltScope(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     HALT_SCOPE_MARKET: _ClassVar[HaltScope]
     HALT_SCOPE_MARKET_BREAKER: _ClassVar[HaltScope]
     HALT_SCOPE_UNDERLYING: _ClassVar[HaltScope]
+    HALT_SCOPE_EX_DATE: _ClassVar[HaltScope]
 
 class ClosingPriceSource(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -542,6 +543,7 @@ HALT_SCOPE_ASSET_CLASS: HaltScope
 HALT_SCOPE_MARKET: HaltScope
 HALT_SCOPE_MARKET_BREAKER: HaltScope
 HALT_SCOPE_UNDERLYING: HaltScope
+HALT_SCOPE_EX_DATE: HaltScope
 CLOSING_PRICE_SOURCE_UNSPECIFIED: ClosingPriceSource
 CLOSING_PRICE_SOURCE_CLOSING_AUCTION: ClosingPriceSource
 CLOSING_PRICE_SOURCE_LAST_TRADE: ClosingPriceSource

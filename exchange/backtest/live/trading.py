@@ -164,6 +164,7 @@ class LiveSession(Session):
             self.deliver_fill(order, fill)
         elif kind == ExecType.RESTATED:
             order.price = units.shown_price[report.price]
+            order.filled = Decimal(units.shown_qty[report.cum_qty])
             order.qty = order.filled + units.shown_qty[report.leaves_qty]
         elif kind in _STATUSES:
             self.deliver_status(order, _STATUSES[kind], REASONS.get(report.reject_reason, ""))

@@ -22,7 +22,7 @@ from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
 from exchange.model.market import matching_rules, runaway
-from exchange.model.money import margin, perpetual, risk, valuation
+from exchange.model.money import clearing_holds, margin, perpetual, risk, valuation
 from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
@@ -30,7 +30,14 @@ from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECE
 from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
-from exchange.model.store.namespaces import INHERITED, MAP, POLICIES, SUB_ACCOUNTS
+from exchange.model.store.namespaces import (
+    CLEARING_PROGRESS,
+    EX_DATES,
+    INHERITED,
+    MAP,
+    POLICIES,
+    SUB_ACCOUNTS,
+)
 from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
 from exchange.model.venue.editions import DIVIDING_EDITIONS, PROTECTING_EDITIONS
 from exchange.model.venue.venue_settings import EDITION
@@ -128,6 +135,8 @@ _CONSTANTS = {
     "kProtectionBp": valuation.PROTECTION_BP,
     "kProtectionMaxBp": valuation.PROTECTION_MAX_BP,
     "kGuardSteps": valuation.GUARD_STEPS,
+    "kUnclearedMax": clearing_holds.UNCLEARED_MAX,
+    "kDigitsMax": clearing_holds.DIGITS_MAX,
     "kThinVolume": valuation.THIN_VOLUME,
     "kWholeRate": perpetual.RATE_SCALE,
     "kPerpetualRateMax": perpetual.RATE_MAX,
@@ -140,6 +149,7 @@ _DURATIONS = {
     "kSliceGapNs": perpetual.SLICE_GAP_NS,
     "kWarningRepeatNs": perpetual.WARNING_REPEAT_NS,
     "kCancelSkewNs": shard_transfer.CANCEL_SKEW_NS,
+    "kBriefHoldNs": clearing_holds.BRIEF_HOLD_NS,
     "kGuardReviewNs": valuation.GUARD_REVIEW_NS,
     "kLimitWindowNs": matching_rules.LIMIT_WINDOW_NS,
     "kLimitStateNs": matching_rules.LIMIT_STATE_NS,
@@ -196,6 +206,11 @@ def _editions() -> str:
         for editions in (PROTECTING_EDITIONS, DIVIDING_EDITIONS)
     )
     return (
+        f'inline constexpr std::string_view kExDates = "{EX_DATES}", '
+        f'kClearingProgress = "{CLEARING_PROGRESS}", '
+        f'kHeldThrough = "{clearing_holds.HELD_THROUGH}", '
+        f'kCollectsInterest = "{clearing_holds.COLLECTS_INTEREST}", '
+        f'kInterestPrefix = "{clearing_holds.INTEREST_PREFIX}";\n'
         f'inline constexpr std::string_view kPolicies = "{POLICIES}", kEditionKey = "{EDITION}";\n'
         f"inline constexpr std::string_view kProtectingEditions[] = {{{values}}};\n"
         f"inline constexpr std::string_view kDividingEditions[] = {{{dividing}}};\n"

@@ -136,6 +136,10 @@ CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
 """The last request of each type. An unreadable one also leaves a notice with its seq."""
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
 """Each shard's rules version. No event says under which one a market started."""
+EX_DATES = _add("clearing.ex_date", "clearing", SKIPPED)
+"""By instrument id: the time in nanoseconds from which the engine holds it for an ex-date."""
+CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)
+"""What the engine keeps back until clearing has seen a trade: its proceeds, or bond interest."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

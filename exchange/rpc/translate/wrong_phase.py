@@ -9,6 +9,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.command import Command, Halt, OpenSession, Resume
 from exchange.model.enums import Phase
 from exchange.model.market.matching_rules import SetIpo, SetMatchingRules
+from exchange.model.money.clearing_holds import EX_DATE_DETAIL
 from exchange.model.reject import RejectReason
 
 
@@ -23,6 +24,8 @@ def explained_refusal(refused: ClientFault, command: Command, directory: Directo
         fix = "top_order, lead_member and min_allocation_qty need pro-rata allocation"
         return ClientFault(refused.reason, f"{symbol} allocates by time; {fix}", field="rules")
     if refused.reason != RejectReason.WRONG_PHASE.name:
+        return refused
+    if EX_DATE_DETAIL in refused.message:
         return refused
     return ClientFault(refused.reason, _cause(command, directory))
 

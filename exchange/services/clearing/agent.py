@@ -25,9 +25,11 @@ from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing import timetable
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.progress import Progress, ProgressWriter, progress_of
 from exchange.services.clearing.sender import Sender
 from exchange.services.runtime import Shard
 
@@ -37,7 +39,7 @@ RETRY_S = 1.0
 TICK_S = 30.0
 """The least time between two clock records, in case this host's clock is ahead of the log's."""
 
-_ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED"})
+_ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD"})
 
 
 class _Work(NamedTuple):
@@ -46,6 +48,7 @@ class _Work(NamedTuple):
     alarms: dict[str, str]
     date: str
     due_ns: int
+    progress: Progress
 
 
 def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
@@ -69,6 +72,7 @@ class Agent:
         self._verified_date = ""
         self._next_tick = 0.0
         self._asked: set[int] = set()
+        self._progress = ProgressWriter(keeper)
 
     async def learn_rules(self) -> None:
         """Log the rules version of each shard that started under version 10 or later."""
@@ -121,6 +125,8 @@ class Agent:
         holds = [(up[hold[0]], *hold[1:]) for hold in work.holds if hold[0] in up]
         for start in range(0, len(holds), HOLDS_AT_ONCE):
             await asyncio.gather(*(self._hold(*h) for h in holds[start : start + HOLDS_AT_ONCE]))
+        for shard in up.values():
+            await shard.if_up(self._progress.write(shard, work.progress))
         for key, effect in work.effects:
             await self._send(key, effect)
         if len(up) < len(self._ctx.shards):  # a comparison needs them all
@@ -175,10 +181,19 @@ def _work(books: Books) -> _Work:
     is_external = books.rules.depository == "external"
     rejected = is_external and sum(one.is_rejected for one in books.obligations.values())
     see = "exctl clearing obligations --status rejected"
+    waits = valuation_price.waits(books)
     alarms = {
+        "price": "".join(waits[:1]) + (f" ({len(waits) - 1} more wait)" if waits[1:] else ""),
         "depository": f"the depository refused {rejected} instructions: {see}" if rejected else "",
         "refused": f"{refused} commands were refused: exctl clearing status" if refused else "",
         "margin": f"{overdue} margin calls are overdue: exctl clearing margin" if overdue else "",
     }
     effects = [(key, copy(effect)) for key, effect in first]
-    return _Work(effects, stale_holds(books), alarms, books.head.date, timetable.next_due_ns(books))
+    return _Work(
+        effects,
+        stale_holds(books),
+        alarms,
+        books.head.date,
+        timetable.next_due_ns(books),
+        progress_of(books),
+    )

@@ -18,7 +18,7 @@ from exchange.model import event as ev
 from exchange.model.batches.batch import EventBatch, kinds_in
 from exchange.model.batches.event_columns import columns, rows
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import AssetClass, InstrumentStatus
+from exchange.model.enums import AssetClass, ClosingPriceSource, InstrumentStatus
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.corporate_action import InstrumentSplit, OptionExercised
 from exchange.model.market.instrument import Instrument
@@ -27,11 +27,12 @@ from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
 from exchange.model.money.perpetual import MarginMoved, MarginWarning, PerpetualChanged
 from exchange.model.money.transfer import WithdrawalHoldChanged
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
-from exchange.model.versions.rules_version import RulesActivated
+from exchange.model.versions.rules_version import RULES_11, RulesActivated
 from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.forced_trades import stored_flags
@@ -40,14 +41,16 @@ from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import (
     bonds,
     corporate_actions,
+    ex_date_holds,
     exercises,
     fixing,
     option_adjustments,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.lots import note_fraction
-from exchange.services.clearing.books.records import Effect, House, Leg
+from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
 from exchange.services.clearing.risk import default
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
@@ -79,6 +82,7 @@ _OTHERS = (
     RecordChanged,
     RulesActivated,
     RunawayAlert,
+    ValuationChanged,
     WithdrawalHoldChanged,
 )
 KINDS = kinds_of(ev.Trade, *_OTHERS)
@@ -130,6 +134,8 @@ def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
             ids = rows(run, ev.Trade, "trade_id", "buy.order_id", "sell.order_id")
             orders = {trade_id: (buy, sell) for trade_id, buy, sell in ids}
         trades.clear_columns(books, found, _fees(run), orders)
+        if found[0]:
+            books.last_trade_ids[shard] = found[0][-1]
         run.clear()
 
 
@@ -141,6 +147,7 @@ class _Command:
     ) -> None:
         self._books, self._fees, self._shard, self._events = books, fees, shard, events
         self._new_pair: Instrument | None = None
+        self._trade_before = books.head.last_trade
         self._request_id = self._split_unit = ""
         self._is_booked = self._is_ours = self._is_revision = False
         self._causeless: Effect | None = None
@@ -155,10 +162,15 @@ class _Command:
     def _away(self) -> Booking | None:
         return booking(self._events)
 
+    @cached_property
+    def _ends_day(self) -> bool:
+        return any(isinstance(event, ev.TradingDayChanged) for event in self._events)
+
     def apply(self) -> None:
         pools = MarginPools(self._books)
         for event in self._events:
             if own := translated(self._books, self._shard, event) if self._books.shards else event:
+                self._follow_price(own)
                 self._apply(own)
                 pools.follow(own)
         if self._roundings:
@@ -167,7 +179,42 @@ class _Command:
             exercises.book(self._books, self._exercised)
         if self._is_ours:
             corporate_actions.advance(self._books)
+        if self._is_ours or (self._books.price_waits and self._changes_prices()):
             default.advance(self._books)
+
+    def _changes_prices(self) -> bool:
+        kinds = MarkChanged | ValuationChanged | ClosingPrice | ev.InstrumentChanged
+        return self._is_revision or any(isinstance(event, kinds) for event in self._events)
+
+    def _follow_price(self, event: ev.Event) -> None:
+        """Keep what `valuation_price` needs. The event has not been applied yet."""
+        books, market = self._books, self._books.market
+        match event:
+            case ValuationChanged(instrument_id=key):
+                market.valuations.put(key, event)
+                valuation_price.set_anchor(books, key, event.price)
+            case MarkChanged(mark=mark) if event.until_ts_ns:
+                key = book_id(books, self._shard, mark.instrument_id)
+                valuation_price.set_anchor(books, key, mark.mark_price)
+            case ev.InstrumentChanged(instrument=new) if not (self._split_unit or self._ends_day):
+                key, price = new.instrument_id, new.reference_price
+                old = market.instruments.get(key)
+                is_converted = self._is_ours and price == market.marks.get(key)
+                if not is_converted and (old is None or old.reference_price != price):
+                    valuation_price.set_anchor(books, key, price)
+            case InstrumentSplit(instrument_id=key):
+                factor = Fraction(event.den, event.num)
+                valuation_price.convert_anchor(books, market.instruments[key], factor)
+            case ClosingPrice(instrument_id=key, source=ClosingPriceSource.CLOSING_AUCTION):
+                former = market.auctions.get(key) if self._is_revision else None
+                after = former.after_trade if former else self._trade_before
+                market.auctions.put(key, StatedPrice(event.price, after))
+            case ClosingPrice(instrument_id=key):
+                market.auctions.drop(key)
+            case RulesActivated() if event.version >= RULES_11:  # older books have no anchors
+                for key, price in market.marks.items():
+                    if not books.has_rules_11(market.instruments[key]):
+                        valuation_price.set_anchor(books, key, price)
 
     def _apply(self, event: ev.Event) -> None:
         books, market = self._books, self._books.market
@@ -179,6 +226,7 @@ class _Command:
                 of_orders = buy.ord_type, sell.ord_type, stored_flags(buy), stored_flags(sell)
                 orders = {event.trade_id: (buy.order_id, sell.order_id)}
                 trades.clear(books, [row + of_orders], self._fees, orders)
+                books.last_trade_ids[self._shard] = event.trade_id
                 relay_deleveraging(books, event)
             case ev.AdminAccepted(request_id=request_id) if event.operator:
                 self._request_id, key = request_id, request_id.partition(".")[0]
@@ -341,6 +389,7 @@ class _Command:
 
 def _activate(books: Books, shard: int, version: int) -> None:
     books.note_rules(shard, version)
+    ex_date_holds.follow(books)
     corporate_actions.declare_owed(books)
     for key in sorted(books.expiries):
         bonds.declare_coupon(books, books.market.instruments[key])
@@ -370,5 +419,6 @@ def _change_instrument(books: Books, new: Instrument) -> None:
             books.expiries.put(key, new.expiry_ts_ns)
             books.fixings.drop(key)
             books.fixing_sources.drop(key)
+            books.price_waits.drop(("expiry", key))
     if new.status == InstrumentStatus.RETIRED:
         corporate_actions.on_retired(books, new)

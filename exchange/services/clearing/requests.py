@@ -158,7 +158,9 @@ def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
         key: effect
         for key, effect in books.effects.items()
         if effect.error
-        and not (request.discard and (effect.legs or effect.action == "declare_owed"))
+        and not (
+            request.discard and (effect.legs or effect.action in {"declare_owed", "hold_ex_date"})
+        )
     }
 
     def plan() -> str:
@@ -167,6 +169,8 @@ def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
             books.effects.put(key, effect)
             if effect.action == "declare_owed":
                 amounts_owed.refresh(books, effect)
+            if effect.action == "hold_ex_date":  # later ones may have overtaken it
+                effect.arguments["due_ns"] = books.ex_date_holds.get(effect.arguments["held"], 0)
             if request.discard:
                 books.effects.drop(key)
             if request.discard and effect.action in {"split", "rename", "retire"}:

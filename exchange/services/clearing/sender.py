@@ -12,11 +12,12 @@ from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, 
 from exchange.client import kill_target
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
-from exchange.model.store.namespaces import INDICES
+from exchange.model.store.namespaces import EX_DATES, INDICES
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Effect, Leg
 from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.shortfalls import cover_debits
 from exchange.services.runtime import Context, Shard
 
 
@@ -39,6 +40,8 @@ class Sender:
         legs = map(self._leg, self._legs + rest)
         security = next(filter(None, (self._market.security(leg.unit) for leg in self._legs)), None)
         to = self._ctx.shard_of(security.symbol) if security else self._shard(shard)
+        if self._ctx.is_sharded:
+            await cover_debits(self._ctx, self._market, to, self._legs, self._reason)
         await to.client.transfer(
             legs, self._reason, allow_overdraft=True, settles=settles, request_id=self._id
         )
@@ -78,6 +81,17 @@ class Sender:
                 await self._client.move_margin(
                     wallet.symbols[0], f"-{wallet.transferable}", **whose
                 )
+
+    async def hold_ex_date(self, held: int, due_ns: int) -> None:
+        """Set the time from which an instrument is held; 0 ends the hold."""
+        await self._ctx.sync()
+        shard, own_id = self._listed(held)
+        if due_ns:
+            await shard.client.put_record(
+                EX_DATES, str(own_id), b"%d" % due_ns, request_id=self._id
+            )
+        else:
+            await shard.client.delete_record(EX_DATES, str(own_id), request_id=self._id)
 
     async def lower_bids(self, instrument: int, dividend: int) -> None:
         """Adjust open orders for a dividend in price units."""
@@ -124,9 +138,7 @@ class Sender:
 
     async def adjust_history(self, instrument: int, factor: tuple[int, int]) -> None:
         """Adjust earlier prices and index divisors."""
-        shard = self._ctx.shard_of(symbol := self._symbol(instrument))
-        listed = shard.directory.instrument_by_symbol(symbol) if shard.name else None
-        own_id = listed.instrument_id if listed else instrument
+        shard, own_id = self._listed(instrument)
         record = adjustment_record(self._id, own_id, price=Fraction(*factor))
         await shard.client.put_record(*record, expected_version=0, request_id=self._id)
 
@@ -162,6 +174,12 @@ class Sender:
         await self._client.engage_kill_switch(
             kill_target("member", member=member), self._reason, request_id=self._id
         )
+
+    def _listed(self, instrument: int) -> tuple[Shard, int]:
+        """An instrument's shard, and its id there."""
+        shard = self._ctx.shard_of(symbol := self._symbol(instrument))
+        listed = shard.directory.instrument_by_symbol(symbol) if shard.name else None
+        return shard, listed.instrument_id if listed else instrument
 
     def _shard(self, number: int) -> Shard:
         return next(shard for shard in self._ctx.shards if shard.number == number)

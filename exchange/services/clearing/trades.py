@@ -10,6 +10,7 @@ from typing import Any
 from exchange.client import as_dict
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument
+from exchange.model.money.clearing_holds import INTEREST_PREFIX
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.restatement import replace_trade
@@ -58,10 +59,7 @@ class _Sums:
         qty, amount = sign * trade.qty, sign * (trade.value + trade.accrued)
         self.add_side(trade.instrument, trade.buyer, qty, -amount, sign * trade.buy_fee)
         self.add_side(trade.instrument, trade.seller, -qty, amount, sign * trade.sell_fee)
-        if accrued := sign * trade.accrued:
-            currency = books.market.instruments[trade.instrument].currency
-            legs = [Leg(trade.buyer, currency, -accrued), Leg(trade.seller, currency, accrued)]
-            books.transfer(f"accrued interest of trade {trade.id}", legs)
+        _pay_interest(books, trade, sign)
         if trade.buy_commission or trade.sell_commission or books.head.rules.tiers:
             charges.count_trade(books, trade, sign)
 
@@ -212,6 +210,23 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
     _confirm(books, new)
     for other in charges.recharge(books, old, orders) if new.status == "busted" else ():
         _confirm(books, other)
+
+
+def _pay_interest(books: Books, trade: TradeRow, sign: int) -> None:
+    """Queue a trade's accrued interest, which ends what the engine has reserved for it (R14.4)."""
+    bond, accrued = books.market.instruments[trade.instrument], sign * trade.accrued
+    if not (accrued or bond.bond.coupon_ppm):
+        return
+    reason, name = f"accrued interest of trade {trade.id}", f"{INTEREST_PREFIX}{trade.id}"
+    legs = [Leg(trade.buyer, bond.currency, -accrued), Leg(trade.seller, bond.currency, accrued)]
+    shard = books.market.traded_on.get(trade.instrument, 0)
+    if not books.has_rules_11(bond):
+        books.transfer(reason, legs if accrued else [])
+    elif accrued:
+        books.transfer(reason, legs, settles=name, shard=shard)
+    elif sign > 0:
+        terms = {"name": name, "shard": shard, "currency": bond.currency}
+        books.command("declare_owed", reason, rows=[(trade.buyer, 0)], **terms)
 
 
 def _revise_mark(books: Books, instrument: Instrument, trade: TradeRow) -> None:

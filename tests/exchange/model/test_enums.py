@@ -43,7 +43,7 @@ FROZEN: dict[type[IntEnum], str] = {
     enums.BookKind: "LIT 1 DARK 2",
     enums.BreakerScope: "NONE 1 INSTRUMENT 2 MARKET 3",
     enums.HaltScope: "INSTRUMENT 1 BREAKER 2 ASSET_CLASS 4 MARKET 8 MARKET_BREAKER 16 "
-    "UNDERLYING 32",
+    "UNDERLYING 32 EX_DATE 64",
     enums.ClosingPriceSource: "CLOSING_AUCTION 1 LAST_TRADE 2 REFERENCE 3",
     enums.TrailUnit: "PRICE 1 BASIS_POINTS 2",
     enums.PegType: "PRIMARY 1 MARKET 2 MIDPOINT 3",

@@ -14,7 +14,7 @@ from cli.local.ports import free_port
 from exchange.api.v1 import identity_service_pb2 as identity
 from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
-from exchange.client import kill_target
+from exchange.client import ClientError, kill_target
 from exchange.errors import OperatorFault
 from exchange.services.runtime.link import cluster_link
 from tests.exchange.services.algos.rig import Algos
@@ -331,6 +331,28 @@ async def test_lots_and_former_terms_across_shards(tmp_path):
         ctx = v.context("clearing")
         await ctx.sync()
         assert ctx.instrument_at("NEW", ctx.shards[1].id_base + seq).symbol == "XYZ"
+
+
+async def test_clearing_fetches_what_a_shard_lacks_for_a_debit(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
+        await desk.configure(commissions={"bob": {"minimum": "5"}})
+        await desk.cash("bob", "2")
+        await desk.trade("alice bob 10 XYZ 25")
+        await desk.do("RunSettlement")
+        held = [(await one.portfolios("bob"))[0].balances for one in shards.values()]
+        assert [sum(int(row.cash) for row in rows) for rows in held] == [0, 247]
+        await desk.reconcile()
+
+
+async def test_a_symbol_with_an_ex_date_ahead_stays_on_its_shard(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk = Desk(tmp_path, v.admin, v.client)
+        await desk.announce("XYZ", "split", 10, ratio="2:1")
+        with pytest.raises(ClientError, match="corporate action ahead"):
+            await v.admin.move_symbol("XYZ")
+        await desk.do("CancelCorporateAction", action_id=1)
+        await v.admin.move_symbol("XYZ")
 
 
 async def test_a_dividend_is_owed_and_paid_on_the_shard_of_its_symbol(tmp_path):

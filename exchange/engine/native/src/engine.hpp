@@ -239,6 +239,8 @@ class Engine {
         return perp::warning_is_due(s, id);
       case TimerKind::GUARD_REVIEW:
         return review_guard(s, out, *s.listing(id));
+      case TimerKind::EX_DATE:
+        return begin_hold(s, out, *s.listing(id));
       case TimerKind::MARGIN_SWEEP:
         return sweep(s, out);
       case TimerKind::LIQUIDATION:

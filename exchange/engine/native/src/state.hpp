@@ -122,7 +122,7 @@ struct State {
   std::optional<AssetLinks> asset_links;  // derived on demand
   // Each is set for good by the first use of what it names, to keep that off the path of plain orders.
   bool has_cross_margin = false;    // a spot pair, an option with terms, margin terms or an obligation
-  bool has_fees_or_guards = false;  // a fee schedule or runaway limits
+  bool has_fees_or_guards = false;  // a fee schedule, runaway limits or accrued interest
   bool may_sweep = false;           // a margin account, a margin call or runaway limits
 
   // R16, R9.5
@@ -306,6 +306,11 @@ struct State {
   }
 
   // Keeps an obligation, unless it is zero.
+  void put_record(const StoredRecord& r) {
+    records.put(r);
+    has_fees_or_guards |= r.namespace_ == kClearingProgress && r.key == kCollectsInterest;
+  }
+
   void put_obligation(const ObligationChanged& row) {
     const Obligation& o = row.obligation;
     AccountEntry& a = *account(o.account_id);

@@ -11,6 +11,7 @@ delivered nor withdrawn.
 from __future__ import annotations
 
 from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.accounts.uncleared import refuse_uncleared, refuse_uncleared_coins
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
@@ -109,6 +110,9 @@ def _judge_cash(state: State, command: AdjustCash) -> Verdict:
         free = free_cash(state, command.account_id, command.currency)
         if command.amount > free:
             return refuse(R.INSUFFICIENT_BALANCE, command.currency)
+        verdict = refuse_uncleared(state, command.account_id, command.currency, command.amount)
+        if verdict.reason:
+            return verdict
     return Verdict(target_id=command.account_id)
 
 
@@ -143,7 +147,9 @@ def _judge_position(state: State, command: AdjustPosition) -> Verdict:
         state, command.account_id, command.instrument_id, command.qty
     ):
         return refuse(R.INSUFFICIENT_BALANCE, listing.instrument.symbol)
-    return Verdict(target_id=command.account_id)
+    taken = command.qty if command.direction == CashDirection.WITHDRAWAL else 0
+    verdict = refuse_uncleared_coins(state, command.account_id, command.instrument_id, taken)
+    return verdict if verdict.reason else Verdict(target_id=command.account_id)
 
 
 def _adjust_position(state: State, out: Emitter, command: AdjustPosition) -> None:

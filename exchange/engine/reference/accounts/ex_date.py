@@ -27,7 +27,7 @@ from exchange.model.money.risk import POSITION_MAX
 from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import PRICE_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11
 
 _NEVER_ADJUSTED = (OrderFlag.DARK_BOOK | OrderFlag.QUOTE).value
 _PLAIN_ONLY = (OrderFlag.ALL_OR_NONE | OrderFlag.REDUCE_ONLY).value
@@ -50,11 +50,12 @@ def _judge(state: State, command: ApplyExDate) -> Verdict:
 
 
 class Adjusted(NamedTuple):
-    """An order's price, open quantity and terms after the ex-date."""
+    """An order's price, open quantity, terms and filled quantity after the ex-date."""
 
     price: int
     qty: int
     terms: OrderTerms
+    filled: int
 
 
 def _is_adjustable(state: State, order: Order) -> bool:
@@ -76,6 +77,12 @@ def _qty_after(instrument: Instrument, command: ApplyExDate, qty: int) -> int:
     return qty + qty * (command.num - command.den) // command.den // lot * lot
 
 
+def _filled_after(state: State, command: ApplyExDate, order: Order) -> int:
+    if state.rules_version < RULES_11:
+        return order.cum_qty
+    return _qty_after(state.listings[order.instrument_id].instrument, command, order.cum_qty)
+
+
 def _price_after(
     instrument: Instrument, command: ApplyExDate, price: int, side: int, less: int
 ) -> int:
@@ -91,7 +98,7 @@ def _adjusted(state: State, command: ApplyExDate, order: Order) -> Adjusted | No
     instrument, terms = state.listings[order.instrument_id].instrument, order.terms
     least = min(instrument.tick_size, 10**instrument.price_decimals // 100)
     if state.rules_version >= RULES_10 and 0 < command.dividend < least:
-        return Adjusted(order.price, order.leaves_qty, terms)
+        return Adjusted(order.price, order.leaves_qty, terms, order.cum_qty)
     is_split = command.num > command.den
     if command.num < command.den or (is_split and instrument.price_offset):
         return None
@@ -128,7 +135,8 @@ def _adjusted(state: State, command: ApplyExDate, order: Order) -> Adjusted | No
                 _qty_after(instrument, command, terms.display_qty), instrument.qty_ceiling
             ),
         )
-    return Adjusted(price, qty, terms) if order.cum_qty + qty <= instrument.qty_ceiling else None
+    filled = _filled_after(state, command, order)
+    return Adjusted(price, qty, terms, filled) if filled + qty <= instrument.qty_ceiling else None
 
 
 def _ended(state: State, command: ApplyExDate) -> list[Order]:
@@ -149,15 +157,22 @@ def _apply(state: State, out: Emitter, command: ApplyExDate) -> None:
     orders += [
         x for x in state.open_orders.select(instrument_id=command.instrument_id) if not x.is_resting
     ]
+    is_rules_11 = state.rules_version >= RULES_11
     for order in orders:
         if row := state.brackets.row_of(order):
             instrument = listing.instrument
             row.due_qty = min(_qty_after(instrument, command, row.due_qty), POSITION_MAX)
             if row.limit_qty > order.cum_qty:
                 more = _qty_after(instrument, command, row.limit_qty - order.cum_qty)
-                row.limit_qty = min(order.cum_qty + more, POSITION_MAX)
+                row.limit_qty = min(_filled_after(state, command, order) + more, POSITION_MAX)
         adjusted = _adjusted(state, command, order)
-        if adjusted and adjusted != (order.price, order.leaves_qty, order.terms):
+        converts = adjusted and order.cum_qty and not command.dividend and is_rules_11
+        if adjusted and converts:  # the average price stays exact, however the quantity is rounded
+            value = order.cum_notional * adjusted.filled * command.den
+            order.cum_notional = value // (order.cum_qty * command.num)
+        if adjusted and (
+            converts or adjusted != (order.price, order.leaves_qty, order.terms, order.cum_qty)
+        ):
             _restate(state, out, listing, order, adjusted)
 
 
@@ -183,7 +198,7 @@ def _restate(state: State, out: Emitter, listing: Listing, order: Order, to: Adj
     was_watched = order.is_waiting and not listing.stops.is_triggered(order)
     if was_resting or was_watched:
         state.withdraw(order)
-    order.price, order.leaves_qty, order.terms = to
+    order.price, order.leaves_qty, order.terms, order.cum_qty = to
     order.order_qty = order.cum_qty + order.leaves_qty
     order.last_ts_ns = state.now_ns
     if not order.price:

@@ -103,6 +103,8 @@ def _judge(state: State, command: ExerciseOption) -> Verdict:
     delivery = _delivery(state, command)
     if delivery is None:
         return refuse(R.NOT_EXERCISABLE, "its underlying has no price")
+    if not delivery.size and option.underlying.guard.valuation.is_stale:
+        return refuse(R.STALE_PRICE, "its underlying's price is stale; exercise it later")
     if abs(qty * delivery.size) > POSITION_MAX:
         return refuse(R.INVALID_FIELD, "qty")
     limits = state.risk.account_limits.get(account_id)

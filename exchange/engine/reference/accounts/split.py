@@ -1,6 +1,6 @@
 """R1.2, R9.4: split an instrument, turning `den` units into `num`.
 
-One admin command. It takes effect between two trading sessions (CLOSED), like an ex-date:
+One admin command. It takes effect between two trading sessions (CLOSED), or in an ex-date hold:
 
 - All open orders of the instrument are canceled (CORPORATE_ACTION), by order_id, whatever their
   type: their prices and quantities were meant for the old units. Members enter them again.
@@ -40,7 +40,7 @@ from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.valuation import open_quantities
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import AssetClass, CancelReason, Phase
+from exchange.model.enums import AssetClass, CancelReason, HaltScope, Phase
 from exchange.model.event import InstrumentChanged
 from exchange.model.market.corporate_action import (
     InstrumentSplit,
@@ -73,7 +73,7 @@ def judge_split(state: State, command: SplitInstrument) -> Verdict:
         return refuse(R.SPLIT_NOT_ALLOWED, "asset_class")
     if listing.instrument.base_asset:
         return refuse(R.SPLIT_NOT_ALLOWED, "base_asset")
-    if listing.phase != Phase.CLOSED:
+    if listing.phase != Phase.CLOSED and not listing.session.holds & HaltScope.EX_DATE:
         return refuse(R.WRONG_PHASE, listing.instrument.symbol)
     for price in (listing.instrument.reference_price, listing.last_price):
         if price and not 1 <= _price_after(listing, command, price) <= PRICE_MAX:

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from exchange.engine.reference.accounts.accrued_interest import keep_interest
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
@@ -79,6 +80,8 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         _charge(state, listing, record, buy, sell)
     if risk.guards:
         count_execution(state, record)
+    if instrument.bond.coupon_ppm:
+        keep_interest(state, out, record)
     risk.trades[trade_id] = record
     event = Trade(
         trade_id, instrument.instrument_id, price, qty, aggressor, buy.state(), sell.state()

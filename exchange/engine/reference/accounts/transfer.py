@@ -6,6 +6,7 @@ from collections import Counter
 
 from exchange.engine.reference.accounts.cash import book_cash, can_deliver
 from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.accounts.uncleared import refuse_uncleared
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
@@ -88,6 +89,10 @@ def _judge_funds(state: State, legs: tuple[TransferLeg, ...]) -> Verdict:
         if not _is_covered(state, leg):
             verdict = refuse(R.INSUFFICIENT_BALANCE, f"legs[{number}]")
             break
+        if not leg.instrument_id:
+            verdict = refuse_uncleared(state, leg.account_id, leg.currency, -leg.amount)
+            if verdict.reason:
+                break
         _move(state, leg, leg.amount)
         debited.append(leg)
     for leg in debited:

@@ -139,8 +139,9 @@ def _scope_of(command: Halt | Resume) -> int:
 
 
 def _ended_by(command: Resume, listing: Listing) -> int:
-    """The holds that a resume ends: of its scope and wider."""
-    return listing.session.holds & -_scope_of(command) & ~HaltScope.UNDERLYING.value
+    """The holds that a resume ends: of its scope and wider, and an ex-date's only by name."""
+    kept = HaltScope.UNDERLYING | (0 if command.instrument_id else HaltScope.EX_DATE)
+    return listing.session.holds & -_scope_of(command) & ~kept
 
 
 def may_reopen(listing: Listing) -> bool:

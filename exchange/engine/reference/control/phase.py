@@ -26,6 +26,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CloseSession, OpenSession, SetPhase
 from exchange.model.enums import HaltScope, Phase, is_number_of
+from exchange.model.money.clearing_holds import EX_DATE_DETAIL
 from exchange.model.reject import RejectReason as R
 
 _ENDS = frozenset({Phase.CLOSED.value, Phase.POST_CLOSE.value})
@@ -67,12 +68,14 @@ def refuse_step(listing: Listing, phase: int) -> Verdict:
 
 
 def _refuse_by_hand(listing: Listing, phase: int) -> Verdict:
-    """An operator's step overrides halts, but not a halted underlying (R7.7) or an IPO (R6.7)."""
+    """An operator's step overrides halts, but not those of R7.7 and R7.8, or an IPO (R6.7)."""
     verdict = refuse_step(listing, phase)
     if verdict.reason or phase not in OPEN_PHASES:
         return verdict
     if listing.session.holds & HaltScope.UNDERLYING:
         return refuse(R.WRONG_PHASE, f"{listing.instrument.symbol}: its underlying is halted")
+    if listing.session.holds & HaltScope.EX_DATE:
+        return refuse(R.WRONG_PHASE, f"{listing.instrument.symbol}: {EX_DATE_DETAIL}")
     if listing.matching.is_ipo and phase not in {Phase.PRE_OPEN, Phase.OPENING_AUCTION}:
         return refuse(R.WRONG_PHASE, f"{listing.instrument.symbol}: its IPO is not released")
     return verdict
@@ -157,7 +160,7 @@ def _set_phase(state: State, out: Emitter, command: SetPhase) -> None:
     """R7.4: HALTED is a halt of the instrument; a phase that is open ends all that hold it."""
     listing = state.listings[command.instrument_id]
     if command.phase not in _ENDS:
-        listing.session.holds &= HaltScope.UNDERLYING.value
+        listing.session.holds &= HaltScope.UNDERLYING | HaltScope.EX_DATE
         listing.session.holds |= HaltScope.INSTRUMENT.value if command.phase == Phase.HALTED else 0
     step(state, out, listing, Phase(command.phase), (command.operator, ""))
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.ex_date_hold import ex_date_of, follow_ex_date, held_listing
 from exchange.engine.reference.control.sub_accounts import link_listed
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
@@ -55,8 +56,12 @@ def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -
 def write_record(state: State, out: Emitter, command: PutRecord) -> None:
     """Store and publish a record that `judge_put` permits."""
     record = _written(state, out, command, command.value)
+    held = held_listing(state, command.namespace, command.key)
+    former_ns = ex_date_of(state, held) if held else 0
     store_record(state, record)
     out.emit(RecordChanged(0, record))
+    if held:
+        follow_ex_date(state, out, held, former_ns)
     _follow_record(state, out, command)
     if command.namespace == SUB_ACCOUNTS:
         link_listed(state, out, command.key, command.value)
@@ -113,6 +118,8 @@ def judge_put(state: State, command: PutRecord) -> Verdict:
         return refuse(R.INVALID_NAME, "namespace")
     if not command.key:
         return refuse(R.INVALID_FIELD, "key")
+    if (held := held_listing(state, command.namespace, command.key)) and not held.is_active:
+        return refuse(held.why_gone(), held.instrument.symbol)
     record = state.records.get((command.namespace, command.key))
     if record is None and len(state.records) >= RECORDS_MAX:
         return refuse(R.LIMIT_REACHED, f"{RECORDS_MAX} records")
@@ -130,8 +137,12 @@ def _judge_delete(state: State, command: DeleteRecord) -> Verdict:
 
 def delete_record(state: State, out: Emitter, command: DeleteRecord) -> None:
     """Delete a record that exists."""
+    held = held_listing(state, command.namespace, command.key)
+    former_ns = ex_date_of(state, held) if held else 0
     state.record_bytes -= _size(state.records.pop((command.namespace, command.key)))
     out.emit(RecordChanged(1, _written(state, out, command, b"")))
+    if held:
+        follow_ex_date(state, out, held, former_ns)
     _follow_record(state, out, command)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from exchange.engine.reference.auctions.call_end import end_call
 from exchange.engine.reference.auctions.calls import draw_random_end
+from exchange.engine.reference.control.ex_date_hold import begin_hold
 from exchange.engine.reference.control.halts import end_breaker_halt
 from exchange.engine.reference.control.instrument_terms import expire_instrument
 from exchange.engine.reference.control.price_bands import band_is_due
@@ -64,6 +65,7 @@ def _take_day_end(state: State, out: Emitter, _: int) -> None:
 
 
 _WHEN_DUE: dict[int, Callable[[State, Emitter, int], None]] = {
+    TimerKind.EX_DATE: begin_hold,
     TimerKind.GOOD_TILL_DATE: _expire,
     TimerKind.CALL_END: _draw_random_end,
     TimerKind.CALL_UNCROSS: _end_call,

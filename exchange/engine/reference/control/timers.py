@@ -15,6 +15,7 @@ from sortedcontainers import SortedList
 class TimerKind(IntEnum):
     """Kinds of timers; the number is the second key of the firing order and stands in snapshots."""
 
+    EX_DATE = 0  # before an opening at the same time
     GOOD_TILL_DATE = 1
     CALL_END = 2
     CALL_UNCROSS = 3

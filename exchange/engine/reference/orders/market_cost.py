@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from exchange.engine.reference.accounts.accrued_interest import worst_interest
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.book.availability import is_in_reach
 from exchange.engine.reference.book.order import Order
@@ -80,10 +81,13 @@ def leaving_fees(
     is_buy = terms.cash_qty and order.side == Side.BUY
     if not is_buy or reason != R.INSUFFICIENT_CASH or state.rules_version < RULES_10:
         return None
-    if (schedule := schedule_of(state.risk, order.instrument_id, order.member_id)) is None:
-        return None
+    schedule = schedule_of(state.risk, order.instrument_id, order.member_id)
     instrument = state.listings[order.instrument_id].instrument
-    net = terms.cash_qty - worst_fee(schedule, instrument, terms.cash_qty, qty, 1)
+    interest = worst_interest(state, instrument, qty)
+    if schedule is None and not interest:
+        return None
+    fee = worst_fee(schedule, instrument, terms.cash_qty, qty, 1) if schedule else 0
+    net = terms.cash_qty - fee - interest
     if net <= 0:
         return None
     return sized_by_cash(state, order, msgspec.structs.replace(terms, cash_qty=net))[0]

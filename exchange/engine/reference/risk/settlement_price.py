@@ -39,6 +39,8 @@ def settlement_of(state: State, listing: Listing) -> Settlement:
     anchor = index or lapsed or instrument.reference_price or _entry_price(state, listing, interest)
     is_far = abs(price - anchor) > width_at(listing, anchor)
     is_doubted = valuation.is_stale or (is_far and (index or valuation.price or is_thin))
+    if interest and not (is_doubted or valuation.price or listing.session.auction_close):
+        return Settlement(price, _outdated_by(listing, price, interest))
     return Settlement(price, anchor if price and interest and is_doubted else 0)
 
 
@@ -48,6 +50,17 @@ def _entry_price(state: State, listing: Listing, interest: int) -> int:
     longs = (owner for owner, held in state.positions.items() if held.get(number, 0) > 0)
     cost = sum(state.risk.cost(owner, number) for owner in longs)
     return max(min(cost // (interest * listing.scale), PRICE_MAX), 1) if interest else 0
+
+
+def _outdated_by(listing: Listing, price: int, interest: int) -> int:
+    """The average of the fewest last minutes that are not thin, if `price` lags it; else 0."""
+    qty = value = 0
+    for row in reversed(listing.session.late):
+        qty, value = qty + row.qty, value + row.value
+        if qty * THIN_VOLUME >= interest:
+            latest = value // qty
+            return latest if abs(price - latest) > width_at(listing, latest) // 2 else 0
+    return 0
 
 
 def close_valuation(state: State, out: Emitter, listing: Listing) -> int:

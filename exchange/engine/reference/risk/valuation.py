@@ -21,6 +21,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from exchange.engine.reference.accounts.accrued_interest import worst_interest
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.offsets import group_of, grouped, relief, uncovered_calls
@@ -73,7 +74,7 @@ class Worth(NamedTuple):
         worst: sum of the worst cases.
         worst_of_one: worst case in the instrument of the change.
         buys: open buys at their price.
-        fees: the most that open orders can cost in fees.
+        fees: the most that open orders can cost in fees and accrued interest.
         buy_fees: those of the buys; the fee of a sale comes out of what it brings.
         owed: amounts payable, and what securities that it owes cost at the mark, beyond the buys
             that are open there.
@@ -165,6 +166,8 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
             owed += max(-value - leg.buy_value, 0)
         if has_own_margin(listing):
             own.append(leg)
+        interest = worst_interest(state, instrument, leg.buy_qty)
+        fees, buy_fees = fees + interest, buy_fees + interest
         schedule = schedule_of(risk, number, member_id)
         if schedule is not None:
             orders = _buy_orders(state, account_id, listing, schedule, change)

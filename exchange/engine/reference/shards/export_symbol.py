@@ -10,6 +10,7 @@ from msgspec.structs import astuple, replace
 from exchange.engine.reference.accounts.cash import book_cash
 from exchange.engine.reference.book.order import IdKey, Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.ex_date_hold import ex_date_of
 from exchange.engine.reference.control.matching_state import TopOrder
 from exchange.engine.reference.control.phase_change import move
 from exchange.engine.reference.control.phase_table import CALL_PHASES
@@ -111,6 +112,8 @@ def _obstacles(state: State, command: ExportSymbol) -> Iterator[str]:
         yield "it is in a spread group; take it out"
     if listing.matching.is_ipo:
         yield "its IPO is not released"
+    if ex_date_of(state, listing):
+        yield "it has a corporate action ahead; move it after the ex-date, or cancel the action"
     orders = _open_orders(state, command)
     if len(orders) > MOVED_ORDERS_MAX:
         yield f"it has more than {MOVED_ORDERS_MAX} open orders"

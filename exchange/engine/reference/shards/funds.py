@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.engine.reference.accounts.cash import book_cash
+from exchange.engine.reference.accounts.uncleared import refuse_uncleared
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.record_store import judge_put, next_version, write_record
@@ -54,7 +55,8 @@ def _judge_funds(state: State, command: MoveFunds) -> Verdict:
         return refuse(R.INVALID_FIELD, "key")
     if -command.amount > free_cash(state, command.account_id, command.currency):
         return refuse(R.INSUFFICIENT_BALANCE, command.currency)
-    return judge_put(state, command.write)
+    verdict = refuse_uncleared(state, command.account_id, command.currency, -command.amount)
+    return verdict if verdict.reason else judge_put(state, command.write)
 
 
 def _move_funds(state: State, out: Emitter, command: MoveFunds) -> None:

@@ -71,7 +71,7 @@ class GrpcVenue:
             return Outcome(reject=answer.reject_reason.name)
         own = [report for report in answer.reports if report.order_id == answer.order_id]
         fee = sum(cash_units(report.commission) for report in own)
-        return (await self._outcome(instrument, own[-1]))._replace(fee=fee)
+        return (await self._outcome(instrument, child, own[-1]))._replace(fee=fee)
 
     async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
         """A child's state, or None if it has not arrived and now never can."""
@@ -88,7 +88,7 @@ class GrpcVenue:
             return None
         if order.reject_reason:
             return Outcome(reject=RejectReason(order.reject_reason).name)
-        return await self._outcome(instrument, order)
+        return await self._outcome(instrument, child, order)
 
     async def close(self) -> None:
         """Disconnect."""
@@ -111,9 +111,11 @@ class GrpcVenue:
         qtys = PriceScale(await self.client.qty_decimals(symbol))
         return symbol, await self.client.price_scale(symbol), qtys
 
-    async def _outcome(self, instrument: Instrument, order: Any) -> Outcome:
+    async def _outcome(self, instrument: Instrument, child: Child, order: Any) -> Outcome:
         _, prices, qtys = await self._listing(instrument)
         filled = qty_units(instrument, qtys.text(order.cum_qty))
+        if (size := qty_units(instrument, qtys.text(order.order_qty))) > child.qty:
+            filled = -(-filled * child.qty // size)  # restated by a split; the parent was not
         value = int(order.cum_notional or 0) - prices.offset * order.cum_qty
         value *= 10 ** (instrument.price_decimals + instrument.qty_decimals)
         value //= 10 ** (prices.decimals + qtys.decimals)

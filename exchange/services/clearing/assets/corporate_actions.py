@@ -12,9 +12,16 @@ from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
-from exchange.services.clearing.amounts import ONE, unit_of
-from exchange.services.clearing.assets import amounts_owed, distributions, expiry, options
+from exchange.services.clearing.amounts import ONE, unit_of, value_at
+from exchange.services.clearing.assets import (
+    amounts_owed,
+    distributions,
+    ex_date_holds,
+    expiry,
+    options,
+)
 from exchange.services.clearing.assets.option_adjustments import Exchange, adjust, lower_strike
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_conversion, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
@@ -38,6 +45,7 @@ def advance(books: Books) -> None:
             )
             action.status, action.entitled, action.claims = "completed", {}, {}
             books.actions.put(action.id, action)
+    ex_date_holds.follow(books)
 
 
 def declare_owed(books: Books) -> None:
@@ -140,14 +148,15 @@ def on_retired(books: Books, target: Instrument) -> None:
     market, holders, currency = books.market, books.holders(target), target.currency
     acquirer = market.instruments[action.acquirer or action.instrument]
     ratio = Fraction(*action.ratio) * Fraction(10**acquirer.qty_decimals, 10**target.qty_decimals)
-    cash, share_value = per_unit(action, target), market.unit_value(acquirer)
+    share_price = valuation_price.price_of(books, acquirer)
+    cash, share_value = per_unit(action, target), value_at(acquirer, share_price)
     deal = cash + ratio * share_value
     price = max(round(deal / target.cash_scale), 1)
     old, new = units = unit_of(target), unit_of(acquirer)
     legs, in_lieu = [], {}
     for account, qty in holders.items():
         shares = int(qty * ratio)
-        legs += [Leg(account, old, -qty, price), Leg(account, new, shares, market.mark(acquirer))]
+        legs += [Leg(account, old, -qty, price), Leg(account, new, shares, share_price)]
         in_lieu[account] = (qty * ratio - shares) * share_value
         sold = cash / deal if deal else Fraction(1), books.rounded(currency, qty * cash)
         note_conversion(books, account, units, ratio, sold)
@@ -156,6 +165,9 @@ def on_retired(books: Books, target: Instrument) -> None:
         books.post(action.kind.replace("_", "-"), _label(action), legs, at_cost=False)
     books.pay("cash in lieu", _label(action), currency, in_lieu)
     transform(books, target, acquirer, ratio)
+    market.valuations.drop(target.instrument_id)
+    if books.has_rules_11(target):  # the engine reports the end of both only after this
+        market.supplied.drop(target.instrument_id)
     market.set_mark(target.instrument_id, price, books.head)
     for option in options.written_on(books, target):
         if ratio:
@@ -182,13 +194,8 @@ def _label(action: Action) -> str:
 
 def _is_busy(books: Books, action: Action) -> bool:
     """Whether the engine has yet to apply a change to the instrument or its options."""
-    named = (
-        e.arguments.get(name)
-        for e in books.effects.values()
-        for name in ("instrument", "underlying")
-    )
     own = {action.instrument, action.acquirer if action.kind in distributions.KINDS else 0}
-    return not own.isdisjoint(filter(None, named))
+    return not own.isdisjoint(ex_date_holds.being_changed(books))
 
 
 def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
@@ -218,6 +225,11 @@ def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
     else:
         ratio = Fraction(*action.ratio) + (action.kind == "stock_dividend")
         is_trading = books.market.phases.get(key) == Phase.CONTINUOUS
+        was_announced = action.announcement_date < action.ex_date
+        is_held = was_announced or not is_trading or ex_date_holds.is_due(books, key)
+        if is_held and books.has_rules_11(instrument):
+            ex_date_holds.hold_now(books, key)
+            is_trading = False
         if is_trading:
             books.command("close", reason, instrument=key)
         books.command("split", reason, instrument=key, ratio=ratio.as_integer_ratio())
@@ -228,7 +240,8 @@ def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
 def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     """Lower orders and prices by the displayed `worth` of what a share's holder receives."""
     instrument = books.market.instruments[action.instrument]
-    key, tick, mark = action.instrument, instrument.tick_size, books.market.mark(instrument)
+    key, tick = action.instrument, instrument.tick_size
+    mark = valuation_price.price_of(books, instrument)
     dividend = worth * ONE / 10**instrument.qty_decimals / instrument.cash_scale
     books.command("lower_bids", reason, instrument=key, dividend=min(ceil(dividend), PRICE_MAX))
     after = mark - dividend
@@ -237,6 +250,7 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     books.command(
         "adjust_history", reason, instrument=key, factor=(after / mark).as_integer_ratio()
     )
+    valuation_price.convert_anchor(books, instrument, after / mark)
     price = books.market.set_mark(key, after // tick * tick, books.head)
     books.command("reprice", reason, instrument=key, price=price)
     if action.kind == "cash_dividend":

@@ -10,6 +10,7 @@ from exchange.model.enums import InstrumentStatus
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text, unit_of
 from exchange.services.clearing.assets.options import displayed
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_distribution, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
@@ -22,9 +23,11 @@ def value(books: Books, action: Action) -> Fraction:
     market, ratio = books.market, Fraction(*action.ratio)
     share, new = market.instruments[action.instrument], market.instruments[action.acquirer]
     if action.kind == "spin_off":
-        return ratio * displayed(new, market.mark(new))
+        return ratio * displayed(new, valuation_price.price_of(books, new))
     issued = ratio * new.contract_multiplier
-    discount = displayed(share, market.mark(share)) - displayed(new, new.option.strike_price)
+    discount = displayed(share, valuation_price.price_of(books, share)) - displayed(
+        new, new.option.strike_price
+    )
     return max(discount, Fraction(0)) * issued / (1 + issued)
 
 
@@ -40,9 +43,10 @@ def distributing(books: Books, action: Action, label: str) -> Iterator[None]:
         price = worth / Fraction(*action.ratio) / new.contract_multiplier * 10**new.price_decimals
         mark = max(price // new.tick_size, 1) * new.tick_size
         market.set_mark(action.acquirer, mark, books.head)
+        valuation_price.set_anchor(books, action.acquirer, mark)
         books.command("reprice", f"rights of {label}", instrument=action.acquirer, price=mark)
     if not action.cost_percent:
-        before = displayed(share, market.mark(share))
+        before = displayed(share, valuation_price.price_of(books, share))
         moved = min(worth, before) / before if before and action.kind == "spin_off" else 0
         action.cost_percent = text(round(moved * _cost_left(books, action) * 10**6), 4)
     holders = books.holders(share)
@@ -75,7 +79,7 @@ def _deliver(books: Books, action: Action, label: str, more: Mapping[int, int]) 
     market = books.market
     share, new = market.instruments[action.instrument], market.instruments[action.acquirer]
     ratio = Fraction(*action.ratio) * Fraction(10**new.qty_decimals, 10**share.qty_decimals)
-    unit_value = market.unit_value(new) if action.kind == "spin_off" else 0
+    unit_value = valuation_price.unit_value(books, new) if action.kind == "spin_off" else 0
     units, left = (unit_of(share), unit_of(new)), _cost_left(books, action)
     moved = min(fields.percent(action.cost_percent, "cost"), left) / (left or 1)
     legs, in_lieu = [], {}

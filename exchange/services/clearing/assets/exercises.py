@@ -116,6 +116,48 @@ def unfunded(
     return found
 
 
+def payment_in_shares(
+    books: Books,
+    option: Instrument,
+    in_cash: Mapping[int, int],
+    legs: list[Leg],
+    prices: tuple[int, int],
+) -> list[Leg]:
+    """Legs by which covered writers sell to unfunded holders what pays a call's intrinsic value.
+
+    The sale is rounded up to a base unit if the holder can pay for that. Otherwise it is rounded
+    down, and the holder forgoes the rest. `legs` are those of the exercise so far, and `prices`
+    the underlying's and the intrinsic value.
+    """
+    asset = books.market.instruments[option.option.underlying_id]
+    spot, gain = prices[0], value_at(option, prices[1])
+    value, size = value_at(asset, spot), int(contract_size(option, asset))
+    if asset.asset_class == AssetClass.FUTURE or asset.currency != option.currency or value <= 0:
+        return []
+    cash = {key: max(_free(books, key, option)[0], 0) for key, qty in in_cash.items() if qty}
+    for leg in legs:
+        if leg.unit == option.currency and leg.account in cash:
+            cash[leg.account] += leg.amount
+    sales, holders = [], [key for key in sorted(cash) if in_cash[key] > 0]
+    due = {key: in_cash[key] * gain for key in holders}
+    for writer in (key for key in sorted(cash) if in_cash[key] < 0 and _is_cash(books, key)):
+        cover = min(-in_cash[writer] * size, max(_free(books, writer, option)[1], 0))
+        for holder in holders:
+            lacking = min(-cash[writer], due[holder], cash[holder], cover * value)
+            if lacking <= 0:
+                continue
+            qty = min(-(-lacking // value), cash[holder] // value)
+            paid = max(qty * value, lacking)
+            for account, sign in ((holder, 1), (writer, -1)):
+                sales += [
+                    Leg(account, unit_of(asset), sign * qty * unit_size(asset), spot),
+                    Leg(account, option.currency, -sign * paid),
+                ]
+                cash[account] -= sign * paid
+            cover, due[holder] = cover - qty, due[holder] - lacking
+    return sales
+
+
 def _is_cash(books: Books, account: int) -> bool:
     return books.market.account_types.get(account) == AccountType.CASH
 
@@ -124,12 +166,13 @@ def _free(books: Books, account: int, option: Instrument) -> tuple[int, int]:
     """The cash and the underlying that neither amounts owed nor other written options need."""
     market, currency = books.market, option.currency
     asset = market.instruments[option.option.underlying_id]
-    cash = books.total(account, currency) + sum(
+    total = books.free_total if books.has_rules_11(option) else books.total
+    cash = total(account, currency) + sum(
         min(one.amounts.get(account, 0), 0)
         for one in books.owed.values()
         if one.currency == currency
     )
-    held = books.total(account, unit_of(asset)) // unit_size(asset)
+    held = total(account, unit_of(asset)) // unit_size(asset)
     for other in (market.instruments[key] for key in books.expiries):
         written = -books.total(account, unit_of(other))
         if written <= 0 or not other.option.underlying_id or other.currency != currency:

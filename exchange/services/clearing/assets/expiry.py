@@ -9,6 +9,7 @@ from exchange.errors import invalid
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.assets import bonds, options
 from exchange.services.clearing.books.ledger import Books, Plan
@@ -18,8 +19,9 @@ from exchange.services.clearing.settlement.netting import open_in, settle
 
 
 def due_times(books: Books) -> dict[int, int]:
-    """When each live instrument is finally settled. An option waits for exercises under way."""
+    """When each live instrument is finally settled. An option waits for exercises and its price."""
     waiting = {one.option for one in books.exercises.values()}
+    waiting.update(key for kind, key in books.price_waits if kind == "expiry")
     delay_ns = _delay_ns(books)
     return {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
 
@@ -73,7 +75,7 @@ def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -
 
 
 def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
-    """Check a final settlement price. It also settles a future whose price the engine doubted."""
+    """Check a final settlement price. It also settles the contracts that wait for it."""
     contract = books.market.instrument(request.symbol)
     withheld = {
         key: effect
@@ -83,20 +85,34 @@ def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
         and effect.error
         and contract.asset_class == AssetClass.FUTURE
     }
-    awaits_price = withheld or contract.instrument_id in books.expiries
-    if not awaits_price or contract.asset_class == AssetClass.BOND:
+    waiting = [
+        option
+        for option in (contract, *options.written_on(books, contract))
+        if ("expiry", option.instrument_id) in books.price_waits
+    ]
+    is_live = contract.instrument_id in books.expiries and contract.asset_class != AssetClass.BOND
+    has_expired = contract.expiry_ts_ns <= books.now_ns
+    is_own = withheld or (is_live and (has_expired or not waiting))
+    if not (is_own or waiting):
         raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
     priced = books.market.instruments.get(contract.option.underlying_id, contract)
     price = fields.price(request.price, priced)
-    if priced is contract and price % contract.tick_size:
+    if is_own and priced is contract and price % contract.tick_size:
         raise invalid("price", f"{request.price} is not a multiple of the tick size")
 
     def apply() -> str:
-        books.final_prices.put(contract.instrument_id, price)
+        if is_own:
+            books.final_prices.put(contract.instrument_id, price)
+        for option in waiting:
+            books.final_prices.put(option.instrument_id, price)
+            books.price_waits.drop(("expiry", option.instrument_id))
+            if 0 < due_times(books).get(option.instrument_id, 0) <= books.now_ns:
+                expire(books, option)
         for key, effect in withheld.items():
             effect.attempt, effect.error = effect.attempt + 1, ""
             effect.arguments["price"] = price
             books.effects.put(key, effect)
-        return f"{contract.symbol} will settle with {priced.symbol} at {request.price}"
+        what = contract.symbol if is_own else some_of([option.symbol for option in waiting])
+        return f"{what} will settle with {priced.symbol} at {request.price}"
 
     return apply

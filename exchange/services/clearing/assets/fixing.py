@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from functools import cache, partial
+from math import ceil
 
-from exchange.model.enums import ClosingPriceSource, Phase
+from exchange.model.enums import ClosingPriceSource, InstrumentStatus, Phase
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
-from exchange.services.clearing.assets.options import displayed, given_price
+from exchange.model.money.valuation import ValuationChanged
+from exchange.services.clearing.assets.exercises import contract_size
+from exchange.services.clearing.assets.options import displayed, given_price, is_right
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import FixingSource, StatedPrice
 from exchange.services.clearing.books.standing_price import standing_price, stated_price
@@ -27,7 +31,26 @@ def fix(books: Books, option: Instrument) -> None:
         stated=None if given else stated_price(books, key, books.head.date),
         was_closed=market.phases.get(key) in {Phase.POST_CLOSE, Phase.CLOSED},
     )
+    is_live = market.instruments[key].status == InstrumentStatus.ACTIVE
+    if books.has_rules_11(option) and is_live and not given:
+        source.valuation = market.valuations.get(key, ValuationChanged(key))
+        source.anchor = market.anchors.get(key, valuation_price.NO_ANCHOR)
     _store(books, option.instrument_id, source)
+
+
+def _at_stake(books: Books, option: Instrument) -> int:
+    """The quantity of the underlying on which an option's expiry pays."""
+    size = contract_size(option, books.market.instruments[option.option.underlying_id])
+    is_paid = not is_right(books, option)
+    return ceil(valuation_price.open_interest(books, option) * size) if is_paid else 0
+
+
+def _takes_auction(books: Books, option: Instrument, source: FixingSource, price: int) -> bool:
+    """From rules version 11, a thin auction counts for nothing, and none beats a given price."""
+    if not books.has_rules_11(option):
+        return True
+    key, qty = option.option.underlying_id, _at_stake(books, option)
+    return source.stated is not None and valuation_price.is_broad_auction(books, key, price, qty)
 
 
 def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None:
@@ -36,7 +59,9 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
     last_price = cache(partial(books.history.last_price, event.instrument_id))
     for key, source in sorted(books.fixing_sources.items()):
         option = books.market.instruments[key]
-        if is_auction and option.option.underlying_id == event.instrument_id:
+        is_own = is_auction and option.option.underlying_id == event.instrument_id
+        if is_own and _takes_auction(books, option, source, event.price):
+            books.price_waits.drop(("expiry", key))
             books.fixing_sources.put(key, source).auction = event.price
             spot = displayed(books.market.instruments[event.instrument_id], event.price)
             above = spot - displayed(option, option.option.strike_price)
@@ -71,5 +96,25 @@ def _store(books: Books, key: int, source: FixingSource) -> None:
     if not source.auction:
         instruments = books.market.instruments
         strike = displayed(instruments[key], source.strike)
-        spot = displayed(instruments[source.underlying], source.price) if source.price else strike
+        price = _checked_price(books, instruments[key], source)
+        spot = displayed(instruments[source.underlying], price) if price else strike
         books.fixings.put(key, ((spot - strike) * source.multiplier).as_integer_ratio())
+
+
+def _checked_price(books: Books, option: Instrument, source: FixingSource) -> int:
+    """The valuation price at expiry. If it cannot be trusted, note why the option waits."""
+    wait = "expiry", option.instrument_id
+    books.price_waits.drop(wait)
+    is_stated = option.instrument_id in books.final_prices
+    if source.valuation is None or source.anchor is None or is_stated:
+        return source.price
+    if source.was_closed and _takes_auction(books, option, source, source.price):
+        return source.price
+    qty, span = _at_stake(books, option), (source.anchor, source.last_trade)
+    if why := qty and valuation_price.doubt_as_of(books, source.valuation, source.price, qty, span):
+        books.price_waits.put(
+            wait,
+            f"the expiry of {option.symbol} waits, as {why}; state it with `exctl clearing "
+            f"final-price {books.market.instruments[source.underlying].symbol} PRICE`",
+        )
+    return source.valuation.held(source.price)

@@ -42,7 +42,7 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
     if not books.has_risk_model(option):
         _adjust_under_rules_9(books, option, underlying, change.ratio)
         return
-    before, mark = option.contract_multiplier, books.market.mark(option)
+    before, mark = option.contract_multiplier, _own_price(books, option)
     gain = intrinsic(option, change.price) * before if change.price else Fraction(0)
     worth = max(displayed(option, mark) * before, gain)
     if terms := _changed_deliverable(books, option, change):
@@ -66,6 +66,13 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
         paid = per_unit + Fraction(*books.equalised.get(key, (0, 1)))
         books.equalised.put(key, paid.as_integer_ratio())
     _send(books, option, underlying, (size, units), mark / ratio)
+
+
+def _own_price(books: Books, option: Instrument) -> int:
+    """The valuation price without its floor: the underlying may have been adjusted already."""
+    key, mark = option.instrument_id, books.market.mark(option)
+    supplied = books.market.supplied.get(key) if books.has_rules_11(option) else None
+    return (supplied.mark.mark_price if supplied else 0) or books.market.held_mark(key) or mark
 
 
 def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:

@@ -86,6 +86,7 @@ def expire(books: Books, option: Instrument, spot: Fraction | None = None) -> No
 def forget(books: Books, option: Instrument) -> None:
     """Drop what was kept for the expiry of an option that has ended."""
     books.abandoned.drop(*(pair for pair in books.abandoned if pair[0] == option.instrument_id))
+    books.price_waits.drop(("expiry", option.instrument_id))
     books.fixings.drop(option.instrument_id)
     books.fixing_sources.drop(option.instrument_id)
     books.equalised.drop(*(pair for pair in books.equalised if pair[0] == option.instrument_id))
@@ -112,7 +113,7 @@ def spot_of(books: Books, option: Instrument, *, at_expiry: bool = False) -> Fra
     final = own or _final_price(books, key)
     if at_expiry and not final and option.instrument_id in books.fixings:
         return fixed_price(books, option)
-    price = final or given_price(books, key) or books.market.marks.get(key)
+    price = final or given_price(books, key) or books.market.held_mark(key)
     return displayed(books.market.instruments[key], price) if price else None
 
 
@@ -165,5 +166,8 @@ def _exercise(
     bought = {account: direction * qty * int(size) for account, qty in closed.items()}
     legs = purchase(option, {account: -qty for account, qty in in_cash.items()}, payoff)
     legs += purchase(option, closed, 0) + exercises.delivery(asset, bought, strike)
+    if books.has_rules_11(option) and not _pays_cash(books, option) and spot and direction < 0:
+        price = round(spot * 10**asset.price_decimals)
+        legs += exercises.payment_in_shares(books, option, in_cash, legs, (price, payoff))
     books.post("exercise", option.symbol, legs)
     exercises.defer_delivery(books, asset, bought, strike)

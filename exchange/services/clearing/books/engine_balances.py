@@ -6,6 +6,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import chain, islice
 
+from msgspec.structs import replace
+
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.port import Engine
 from exchange.model.enums import InstrumentStatus
@@ -14,6 +16,7 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id, listing, note_margin
+from exchange.services.clearing.books.valuation_price import set_anchor
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import date_at
 
@@ -86,6 +89,8 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
         if shard in books.engine_rules and (risk := engine.instrument_risk(listed.instrument_id)):
             note_margin(books, shard, MarginTermsChanged(risk.margin))
             note_margin(books, shard, risk.supplied)
+            market.valuations.put(key, replace(risk.valuation, instrument_id=key))
+            set_anchor(books, key, risk.mark)
         if last_price:
             market.set_mark(key, last_price, books.head)
         if instrument.expiry_ts_ns and instrument.status != InstrumentStatus.RETIRED:

@@ -129,6 +129,19 @@ class History:
         )
         return self._execute(query.order_by(columns.id.desc()).limit(1)).scalar() or 0
 
+    def last_trades(
+        self, instrument: int, after: int, through: int, limit: int
+    ) -> list[tuple[int, int]]:
+        """Price and quantity of the unbusted trades in a range of trade numbers, newest first."""
+        columns = TRADES.c
+        query = sa.select(columns.price, columns.qty).where(
+            columns.id.between(after + 1, through),
+            columns.instrument == instrument,
+            columns.status != "busted",
+        )
+        rows = self._execute(query.order_by(columns.id.desc()).limit(limit))
+        return [(row.price, row.qty) for row in rows]
+
     def last_outdated_trade(self, instrument: int, day: str) -> int:
         """The number of the last trade before a day, or before a later split of an instrument."""
         queries = (

@@ -72,6 +72,9 @@ class Books:
         exercises: those that the engine has yet to answer, by request id.
         engine_rules: the rules version of each shard, from version 10 on.
         defaulted: the next step of each default, and the successor's account.
+        price_waits: why a "default", "fail" or "expiry" waits, by member, obligation or option.
+        ex_date_holds: from when the engine has been told to hold each instrument, in log time.
+        last_trade_ids: by shard, since these books were loaded.
         booked_before: up to where each shard's events were in the books that these replace.
         unsent_notices: those that the former books had not delivered.
         is_replaying: the events now applied were in the former books.
@@ -124,6 +127,9 @@ class Books:
         self.owed = Stored(db, "owed", str, Owed)
         self.exercises = Stored(db, "exercise", str, Exercise)
         self.engine_rules = Stored(db, "engine_rules", int, int)
+        self.price_waits = Stored(db, "price_wait", tuple[str, int], str)
+        self.ex_date_holds = Stored(db, "ex_date_hold", int, int)
+        self.last_trade_ids: dict[int, int] = {}
         self.booked_before = Stored(db, "booked_before", int, int)
         self.unsent_notices = Stored(db, "unsent_notice", str, int)
         self.is_replaying, self.cause = False, (0, 0)
@@ -146,12 +152,10 @@ class Books:
         """Whether the instrument's shard runs rules version 10 or later."""
         return self.market.traded_on.get(instrument.instrument_id, 0) in self.engine_rules
 
-    def close_out_price(self, instrument: Instrument) -> int:
-        """From rules version 11 a current supplied mark, as in margin; else the last price."""
-        key, market = instrument.instrument_id, self.market
-        is_valued = self.engine_rules.get(market.traded_on.get(key, 0), 0) >= RULES_11
-        supplied = market.supplied.get(key) if is_valued else None
-        return (supplied.mark.mark_price if supplied else 0) or market.mark(instrument)
+    def has_rules_11(self, instrument: Instrument) -> bool:
+        """Whether the instrument's shard runs rules version 11 or later."""
+        shard = self.market.traded_on.get(instrument.instrument_id, 0)
+        return self.engine_rules.get(shard, 0) >= RULES_11
 
     def note_rules(self, shard: int, version: int) -> None:
         """Follow the rules version of a shard."""
@@ -336,7 +340,7 @@ class Books:
         effect = Effect(self.head.last_effect, action, reason, arguments)
         if earlier := self.causeless.get(key := f"{COMMAND_PREFIX}{digest[:24]}"):
             effect.attempt = earlier.attempt + 1  # the engine has seen the request id
-            if action not in {"exercise", "declare_owed"}:
+            if action not in {"exercise", "declare_owed", "hold_ex_date"}:
                 effect.error = ALREADY_MOVED if action == "transfer" else ALREADY_APPLIED
             self.causeless.drop(key)
         return key, self.effects.put(key, effect)

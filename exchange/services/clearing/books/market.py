@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import insort
+from collections.abc import Callable
 from copy import copy
 from fractions import Fraction
 
@@ -11,6 +12,7 @@ import sqlalchemy as sa
 from exchange.model.market.former_terms import reads_differently
 from exchange.model.market.instrument import Account, Instrument
 from exchange.model.money.margin import MarginTerms, MarkChanged
+from exchange.model.money.valuation import ValuationChanged
 from exchange.rpc.translate.named import unknown, unknown_instrument
 from exchange.services.clearing.amounts import text, value_at
 from exchange.services.clearing.books.records import Change, Entry, Head, StatedPrice, TradeRow
@@ -24,6 +26,9 @@ class Market:
         aliases: the id of a symbol that a further shard has listed, by that shard and its own id.
         traded_on: the shard whose terms and phase of an instrument count; absent = home.
         supplied: the marks from a service that are not stale.
+        valuations: the engine's guard prices.
+        anchors: the last price of each instrument that did not come from trades alone.
+        auctions: the price of its last closing auction, and the last trade before that.
         perpetuals: the engine's last mark of each perpetual; 0 before the first.
         former: the terms that each change replaced.
         pairs: the oldest pair of each base asset.
@@ -39,6 +44,9 @@ class Market:
         self.stated = Stored(db, "stated_price", int, StatedPrice)
         self.margin_terms = Stored(db, "margin_terms", int, MarginTerms)
         self.supplied = Stored(db, "supplied", int, MarkChanged)
+        self.valuations = Stored(db, "valuation", int, ValuationChanged)
+        self.anchors = Stored(db, "anchor", int, StatedPrice)
+        self.auctions = Stored(db, "auction", int, StatedPrice)
         self.perpetuals = Stored(db, "perpetual", int, int)
         self.members = Stored(db, "member", int, str)
         self.accounts = Stored(db, "account", int, Account)
@@ -166,19 +174,30 @@ class Market:
         key = instrument.instrument_id
         return self.perpetuals.get(key) or self.marks.get(key, instrument.price_offset)
 
+    def held_mark(self, key: int) -> int:
+        """The last price, held near the guard price if there is one; 0 = none."""
+        mark, valuation = self.marks.get(key, 0), self.valuations.get(key)
+        return valuation.held(mark) if valuation else mark
+
     def unit_value(self, instrument: Instrument) -> int:
         """The cash value of one base unit at the mark."""
         return value_at(instrument, self.mark(instrument))
 
-    def rate(self, unit: str, *, through_money: bool = False) -> tuple[str, Fraction]:
+    def rate(
+        self,
+        unit: str,
+        *,
+        through_money: bool = False,
+        value: Callable[[Instrument], int] | None = None,
+    ) -> tuple[str, Fraction]:
         """The currency that a unit is booked in, and its value. A coin's oldest pair gives that."""
-        rate, seen = Fraction(1), set()
+        rate, seen, value = Fraction(1), set(), value or self.unit_value
         if instrument := self.security(unit):
-            unit, rate = instrument.currency, Fraction(self.unit_value(instrument))
+            unit, rate = instrument.currency, Fraction(value(instrument))
         while unit in self.pairs and unit not in seen and (through_money or unit not in self.money):
             seen.add(unit)
             pair = self.instruments[self.pairs[unit]]
-            unit, rate = pair.currency, rate * Fraction(self.unit_value(pair), pair.base_scale)
+            unit, rate = pair.currency, rate * Fraction(value(pair), pair.base_scale)
         return unit, rate
 
     def cost(self, unit: str, amount: int, price: int = 0) -> int | None:

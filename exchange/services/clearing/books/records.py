@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from exchange.model.money.valuation import ValuationChanged
 from exchange.services.clearing.rules import Rules
 
 
@@ -56,6 +57,7 @@ class FixingSource(msgspec.Struct):
         stated: what applies if no trade stands; None if the price does not depend on trades.
         was_closed: the underlying was closed at expiry, so `price` is its closing price.
         auction: the price of a closing auction since, which takes precedence.
+        valuation, anchor: what `price` is held to and checked against; None if it is not.
     """
 
     underlying: int
@@ -66,6 +68,8 @@ class FixingSource(msgspec.Struct):
     stated: StatedPrice | None
     was_closed: bool
     auction: int = 0
+    valuation: ValuationChanged | None = None
+    anchor: StatedPrice | None = None
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):

@@ -13,6 +13,7 @@ from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import MarginTermsChanged, MarkChanged
+from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.record_store import RecordChanged
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.runtime.link.venue_directory import venue_id
@@ -65,7 +66,7 @@ def translated(books: Books, shard: int, event: Any) -> ev.Event | None:
         case ev.InstrumentChanged():
             instrument = listing(books, shard, event.instrument)
             result, is_news = replace(event, instrument=instrument), instrument is not None
-        case ev.PhaseChanged() | ClosingPrice():
+        case ev.PhaseChanged() | ClosingPrice() | ValuationChanged():
             is_news = market.traded_on.get(key, 0) == shard
         case ev.MemberChanged(member=member) if shard:
             is_news = member.member_id not in market.members

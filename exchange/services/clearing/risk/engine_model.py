@@ -18,6 +18,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountFlag, AccountLimits
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.valuation_price import add_listing
 
 _LEVEL = Level.MAINTENANCE
 
@@ -32,16 +33,9 @@ class EngineModel:
         self._state.link_options()
 
     def _list(self, key: int) -> None:
-        market = self._books.market
         if not key or key in self._state.listings:
             return
-        listing = self._state.add_listing(market.instruments[key])
-        listing.last_price, listing.session.has_traded = (
-            market.marks.get(key, 0),
-            key in market.marks,
-        )
-        listing.margin = market.margin_terms.get(key, listing.margin)
-        listing.supplied = market.supplied.get(key, listing.supplied)
+        listing = add_listing(self._books, self._state, key)
         self._list(listing.instrument.option.underlying_id)
         self._list(listing.margin.spread_group_id)
 

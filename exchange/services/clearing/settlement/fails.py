@@ -12,6 +12,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import BP, text, unit_of, unit_size, value_at
+from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import House, Leg, Obligation
 from exchange.services.clearing.calendars import is_business_day
@@ -35,14 +36,16 @@ def end_day(books: Books) -> None:
     for key, group in failing.items():
         _penalise(books, market.instruments[key], group)
     late = [one for group in failing.values() for one in group if one.reason == LACKS_SECURITIES]
+    books.price_waits.drop(*(key for key in books.price_waits if key[0] == "fail"))
     if rules.buy_in_agent and late:
         agent = market.account(rules.buy_in_agent)
         for one in late:
-            if one.age > rules.buy_in_days and one.member != market.accounts[agent].member_id:
+            is_due = one.age > rules.buy_in_days and one.member != market.accounts[agent].member_id
+            if is_due and _has_price(books, one):
                 _buy_in(books, one, agent, 0)
         run_batch(books)
     for one in late:
-        if one.qty < 0 < rules.compensation_days < one.age:
+        if one.qty < 0 < rules.compensation_days < one.age and _has_price(books, one):
             _compensate(books, one, 0)
 
 
@@ -50,7 +53,7 @@ def buy_in(books: Books, request: pb.BuyInRequest) -> Plan:
     """Check an operator's buy-in."""
     one, instrument = _failing_delivery(books, request.obligation_id)
     seller = books.market.account(request.seller)
-    price = fields.price(request.price, instrument) if request.price else 0
+    price = _stated_price(books, one, request.price)
     if not _spare(books, instrument, seller):
         raise fields.refused(f"{request.seller} has no settled, unsold {instrument.symbol}")
 
@@ -65,7 +68,7 @@ def buy_in(books: Books, request: pb.BuyInRequest) -> Plan:
 def compensate(books: Books, request: pb.CompensateFailRequest) -> Plan:
     """Check an operator's cash compensation."""
     one, instrument = _failing_delivery(books, request.obligation_id)
-    price = fields.price(request.price, instrument) if request.price else 0
+    price = _stated_price(books, one, request.price)
 
     def apply() -> str:
         qty = _compensate(books, one, price)
@@ -86,6 +89,27 @@ def purchase(instrument: Instrument, quantities: Mapping[int, int], price: int) 
     return legs
 
 
+def _has_price(books: Books, one: Obligation) -> bool:
+    """Whether a fail can be resolved at the valuation price. If not, note why it waits."""
+    if why := valuation_price.doubt(books, books.market.instruments[one.instrument], one.qty):
+        books.price_waits.put(
+            ("fail", one.id),
+            f"failing obligation {one.id} waits another day, as {why}; or use "
+            "`exctl clearing buy-in` or `compensate` with --price",
+        )
+    return not why
+
+
+def _stated_price(books: Books, one: Obligation, given: str) -> int:
+    """An operator's price; 0 leaves it to the valuation price."""
+    instrument = books.market.instruments[one.instrument]
+    if given:
+        return fields.price(given, instrument)
+    if why := valuation_price.doubt(books, instrument, one.qty):
+        raise fields.refused(f"{why}; state a price")
+    return 0
+
+
 def _failing_delivery(books: Books, number: int) -> tuple[Obligation, Instrument]:
     one = books.obligations.get(number)
     if one is None:
@@ -97,7 +121,7 @@ def _failing_delivery(books: Books, number: int) -> tuple[Obligation, Instrument
 
 def _penalise(books: Books, instrument: Instrument, group: list[Obligation]) -> None:
     """Charge the members at fault, and pass it on to the receivers who wait."""
-    rate = Fraction(books.rules.penalty_bp) * BP * books.market.unit_value(instrument)
+    rate = Fraction(books.rules.penalty_bp) * BP * valuation_price.unit_value(books, instrument)
     amounts: defaultdict[int, Fraction] = defaultdict(Fraction)
     waiting: Counter[int] = Counter()
     for one in group:
@@ -124,7 +148,7 @@ def _with_premium(books: Books, instrument: Instrument, price: int) -> int:
 
 def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
     instrument = books.market.instruments[one.instrument]
-    price = price or _with_premium(books, instrument, books.close_out_price(instrument))
+    price = price or _with_premium(books, instrument, valuation_price.price_of(books, instrument))
     qty = max(min(-one.qty, _spare(books, instrument, seller)), 0)
     if qty:
         shares = allocate(books, one, -qty, short_first=True)
@@ -139,7 +163,7 @@ def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
 def _compensate(books: Books, one: Obligation, price: int) -> int:
     """The failing member buys back from the waiting receivers, so nothing needs delivering."""
     instrument, before = books.market.instruments[one.instrument], one.qty
-    price = price or _with_premium(books, instrument, books.close_out_price(instrument))
+    price = price or _with_premium(books, instrument, valuation_price.price_of(books, instrument))
     for receiver in open_in(books, instrument):
         qty = min(receiver.qty, -one.qty)
         if qty <= 0 or (

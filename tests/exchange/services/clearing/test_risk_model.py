@@ -219,3 +219,23 @@ async def test_members_are_told_of_forced_orders_and_runaway_limits(tmp_path, mo
     forced, tripped = notices["account_margin.forced_order"], notices["runaway.tripped"]
     assert (forced["symbol"], forced["equity"], forced["requirement"]) == ("ABC", "1600", "1650")
     assert (tripped["measure"], tripped["limit"]) == ("executions", "1")
+
+
+@pytest.mark.parametrize(
+    ("deposit", "holder", "writer"),
+    [
+        ("101", {"ABC": "13", "USD": "61"}, {"ABC": "87", "USD": "40"}),
+        ("1", {"ABC": "12", "USD": "1"}, {"ABC": "88"}),
+    ],
+)
+async def test_a_covered_writer_without_cash_pays_in_shares(desk, deposit, holder, writer):
+    """The call is worth 1,300, and its writer has only the premium of 1."""
+    await desk.option("C", "90", expiry_time=january(9, 21))
+    await account(desk, "alice", "cash", deposit)
+    await account(desk, "bob", "cash", "1")
+    await desk.shares("bob", "ABC", 100)
+    await desk.trade("alice bob 1 C 0.01")
+    await desk.cash("bob", "-1")
+    await desk.trade("mm1 mm2 1 ABC 103")
+    await desk.go(10)
+    assert (await desk.balances("alice"), await desk.balances("bob")) == (holder, writer)

@@ -1,6 +1,7 @@
 // Money and securities that come to an account or leave it, other than by trading.
 #pragma once
 
+#include "accounts/uncleared.hpp"
 #include "control/refdata.hpp"
 #include "risk/pre_trade.hpp"
 #include "risk/supposing.hpp"
@@ -54,6 +55,8 @@ inline Verdict judge(State& s, const AdjustCash& c) {
   if (c.direction == CashDirection::WITHDRAWAL_ &&
       Int256(c.amount) > free_cash(s, c.account_id, s.currency_id(c.currency)))
     return refuse(R::INSUFFICIENT_BALANCE_, std::string(c.currency));
+  if (c.direction == CashDirection::WITHDRAWAL_)
+    if (Verdict v = refuse_uncleared(s, c.account_id, s.currency_id(c.currency), Int256(c.amount)); v.reason) return v;
   return permit(c.account_id);
 }
 inline void effect(State& s, Emitter& out, const AdjustCash& c) {
@@ -76,6 +79,8 @@ inline Verdict judge(State& s, const AdjustPosition& c) {
   if (c.price < 0 || c.price > kPriceMax) return refuse(R::INVALID_FIELD_, "price");
   if (c.direction == CashDirection::WITHDRAWAL_ && !can_deliver(s, c.account_id, *l, c.qty))
     return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
+  if (c.direction == CashDirection::WITHDRAWAL_ && l->is_pair)
+    if (Verdict v = refuse_uncleared(s, c.account_id, l->base_id, product(c.qty, l->base_scale)); v.reason) return v;
   return permit(c.account_id);
 }
 inline void effect(State& s, Emitter& out, const AdjustPosition& c) {

@@ -19,14 +19,15 @@ inline SplitInstrument as_split(const ApplyExDate& c) {
   if (is_split) return judge(s, as_split(c));
   return c.reason.empty() ? refuse(R::REASON_REQUIRED_) : v;
 }
-// An order's price, open quantity and terms after the ex-date.
+// An order's price, open quantity, terms and filled quantity after the ex-date.
 struct Adjusted {
   int64_t price, qty;
   OrderTerms terms;
+  int64_t filled;
   bool operator==(const Adjusted&) const = default;
 };
 
-inline Adjusted unadjusted(const Order* o) { return {o->price, o->leaves_qty, o->terms()}; }
+inline Adjusted unadjusted(const Order* o) { return {o->price, o->leaves_qty, o->terms(), o->cum_qty}; }
 
 inline bool is_adjustable(const State& s, const Order* o) {
   if (o->time_in_force == TimeInForce::AT_THE_CLOSE_ || o->flags & (OrderFlag::DARK_BOOK_ | OrderFlag::QUOTE_))
@@ -38,6 +39,10 @@ inline bool is_adjustable(const State& s, const Order* o) {
 
 inline i128 adjusted_qty(const Instrument& i, const ApplyExDate& c, i128 qty) {
   return qty + qty * (i128{c.num} - c.den) / c.den / i.lot_size * i.lot_size;
+}
+
+inline i128 filled_after(const State& s, const ApplyExDate& c, const Order* o) {
+  return s.rules_version < kRules11 ? o->cum_qty : adjusted_qty(s.at(o).instrument, c, o->cum_qty);
 }
 
 // Rounded down for a buy and after a dividend; otherwise up.
@@ -58,7 +63,8 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
   bool falls = o->awaits_stop() ? !o->waits_for_rise() : o->is_buy();
   int64_t less = falls ? c.dividend : 0;
   i128 price = o->price ? adjusted_price(i, c, o->price, o->is_buy(), less) : 0, qty = adjusted_qty(i, c, o->leaves_qty);
-  if ((o->price && (price < 1 || price > o->price)) || o->cum_qty + qty > l.qty_ceiling()) return {};
+  i128 filled = filled_after(s, c, o);
+  if ((o->price && (price < 1 || price > o->price)) || filled + qty > l.qty_ceiling()) return {};
   OrderTerms t = o->terms();
   if (o->awaits_stop()) {
     i128 stop = adjusted_price(i, c, t.stop_price, falls, less), tick = i.tick_size;
@@ -69,7 +75,7 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
     if (t.trail_unit == TrailUnit::PRICE_) t.trail = static_cast<int64_t>(ceil_div(i128{t.trail} * c.den, c.num * tick) * tick);
   }
   t.display_qty = static_cast<int64_t>(std::min<i128>(adjusted_qty(i, c, t.display_qty), l.qty_ceiling()));
-  return Adjusted{static_cast<int64_t>(price), static_cast<int64_t>(qty), t};
+  return Adjusted{static_cast<int64_t>(price), static_cast<int64_t>(qty), t, static_cast<int64_t>(filled)};
 }
 
 [[gnu::cold]] inline void restate(State& s, Emitter& out, Listing& l, Order* o, const Adjusted& to) {
@@ -79,6 +85,7 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
   s.amend_any(o, [&] {
     o->price = to.price;
     o->leaves_qty = to.qty;
+    o->cum_qty = to.filled;
     o->order_qty = o->cum_qty + to.qty;
     if (has_new_terms) s.extras_of(o).set_terms(to.terms);
     if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
@@ -126,9 +133,15 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
     if (BracketExit* row = s.brackets.row_of(o)) {
       row->due_qty = within_position_max(adjusted_qty(l.instrument, c, row->due_qty));
       if (row->limit_qty > o->cum_qty)
-        row->limit_qty = within_position_max(o->cum_qty + adjusted_qty(l.instrument, c, row->limit_qty - o->cum_qty));
+        row->limit_qty = within_position_max(filled_after(s, c, o) + adjusted_qty(l.instrument, c, row->limit_qty - o->cum_qty));
     }
-    if (std::optional<Adjusted> to = adjusted(s, c, o); to && *to != unadjusted(o)) restate(s, out, l, o, *to);
+    std::optional<Adjusted> to = adjusted(s, c, o);
+    bool converts = to && o->cum_qty && !c.dividend && s.rules_version >= kRules11;
+    if (converts) {  // the average price stays exact, however the quantity is rounded
+      Int256 value = Int256(u128{o->cum_notional}) * Int256(i128{to->filled} * c.den);
+      o->cum_notional = floor_div(value, static_cast<u128>(o->cum_qty) * c.num).low();
+    }
+    if (to && (converts || *to != unadjusted(o))) restate(s, out, l, o, *to);
   }
 }
 

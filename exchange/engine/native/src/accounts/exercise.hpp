@@ -110,6 +110,8 @@ inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds
     return refuse(R::INSUFFICIENT_POSITION_, qty_shortfall("the exercise", *option, c.qty, free));
   std::optional<Proceeds> p = proceeds_of(s, c);
   if (!p) return refuse(R::NOT_EXERCISABLE_, "its underlying has no price");
+  if (!p->size && option->underlying->guard.valuation.is_stale)
+    return refuse(R::STALE_PRICE_, "its underlying's price is stale; exercise it later");
   if (abs(Int256(p->size) * Int256(c.qty)) > kPositionMax) return refuse(R::INVALID_FIELD_, "qty");
   const AccountLimits* limits = limits_of(s, c.account_id);
   Verdict v = limits ? judge_funds(s, *limits, *p, c.qty) : permit();

@@ -41,7 +41,7 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
   if (kind != AssetClass::EQUITY_ && kind != AssetClass::CRYPTO_)
     return refuse(R::SPLIT_NOT_ALLOWED_, "asset_class");
   if (l.is_pair) return refuse(R::SPLIT_NOT_ALLOWED_, "base_asset");
-  if (l.phase != Phase::CLOSED_) return refuse(R::WRONG_PHASE_, l.symbol);
+  if (l.phase != Phase::CLOSED_ && !(l.session.holds & HaltScope::EX_DATE_)) return refuse(R::WRONG_PHASE_, l.symbol);
   for (int64_t price : {l.instrument.reference_price, l.last_price}) {
     i128 after = price_after(l, c, price);
     if (price && (after < 1 || after > kPriceMax)) return refuse(R::SPLIT_OUT_OF_RANGE_, "price");

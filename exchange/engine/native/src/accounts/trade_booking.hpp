@@ -4,6 +4,7 @@
 // Average cost: an execution against the position takes out cost in proportion, rounded down.
 #pragma once
 
+#include "accounts/accrued_interest.hpp"
 #include "risk/day_trades.hpp"
 #include "risk/runaway_counters.hpp"
 #include "risk/sweep.hpp"
@@ -216,6 +217,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   bool has_fees = false;
   if (s.has_fees_or_guards) {
     charge_and_count(s, l, r, buy, sell);
+    if (accrues_interest(s, l)) [[unlikely]] keep_interest(s, out, l, r);
     has_fees = r.buy_fee || r.sell_fee;
   }
   if (has_fees && s.rules_version >= kRules9)

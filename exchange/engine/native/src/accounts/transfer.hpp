@@ -45,6 +45,8 @@ inline Verdict judge_funds(State& s, const Transfer& c) {
       verdict = refuse(R::INSUFFICIENT_BALANCE_, leg_name(c, leg));
       break;
     }
+    if (!leg.instrument_id) verdict = refuse_uncleared(s, leg.account_id, s.currency_id(leg.currency), -leg.amount);
+    if (verdict.reason) break;
     apply(leg, 1);
     debited.push_back(&leg);
   }

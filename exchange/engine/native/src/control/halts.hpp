@@ -43,9 +43,10 @@ uint8_t scope_of(const Command& c) {
   if (c.instrument_id) return HaltScope::INSTRUMENT_;
   return c.asset_class ? HaltScope::ASSET_CLASS_ : HaltScope::MARKET_;
 }
-// The holds that a resume ends: of its scope and wider.
+// The holds that a resume ends: of its scope and wider, and an ex-date's only by name.
 inline uint8_t holds_ended_by(const Resume& c, const Listing& l) {
-  return static_cast<uint8_t>(l.session.holds & -scope_of(c) & ~HaltScope::UNDERLYING_);
+  int kept = HaltScope::UNDERLYING_ | (c.instrument_id ? 0 : int{HaltScope::EX_DATE_});
+  return static_cast<uint8_t>(l.session.holds & -scope_of(c) & ~kept);
 }
 inline bool may_reopen(const Listing& l) {
   return l.phase == Phase::HALTED_ && !l.session.holds && !l.session.is_barred;

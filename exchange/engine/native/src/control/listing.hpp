@@ -222,6 +222,13 @@ struct Listing {
     derive_flags();
   }
 
+  // R14.4: the most that a coupon bond can have accrued: a period with months of 31 days, under ACT/360.
+  [[gnu::noinline]] Int256 worst_interest(i128 qty) const {
+    const BondTerms& b = instrument.bond;
+    i128 yearly = i128{b.face_value} * b.coupon_ppm * static_cast<i128>(power_of_ten(12u - instrument.qty_decimals));
+    return Int256(qty) * Int256(ceil_div(yearly * 31, 30 * b.coupons_per_year));
+  }
+
   [[gnu::noinline]] void derive_flags() {
     is_special |= underlying != nullptr;
     is_modelled = underlying || perpetual || supplied.mark.mark_price;
@@ -229,7 +236,7 @@ struct Listing {
     is_grouped = has_own_margin || !options.empty();
     has_fixed_fees = most_per_unit || most_per_order;
     is_bounded = underlying || !(has_own_margin && (is_future() || margin.initial_amount));
-    has_plain_bounds = !has_fixed_fees && !is_pair && !instrument.option.underlying_id && !has_own_margin;
+    has_plain_bounds = !has_fixed_fees && !is_pair && !instrument.option.underlying_id && !has_own_margin && !instrument.bond.coupon_ppm;
     const ValuationChanged& v = guard.valuation;
     int64_t given = supplied.mark.mark_price, low = given ? given : v.low, high = given ? given : v.high;
     is_guarded = v.price || v.protection_bp;

@@ -38,11 +38,13 @@ inline std::vector<Listing*> opening(const State& s, uint32_t instrument_id) {
     if (l->phase == Phase::CLOSED_ && !l->session.is_barred) found.push_back(l);
   return found;
 }
-// An operator's step overrides halts, but not a halted underlying (R7.7) or an IPO (R6.7).
+// An operator's step overrides halts, but not those of R7.7 and R7.8, or an IPO (R6.7).
 inline Verdict judge_step(const Listing& l, int phase) {
   if (Reason reason = refuse_step(l, phase)) return refuse(reason, l.symbol);
   if (!is_open_phase(phase)) return permit(l.id());
   if (l.session.holds & HaltScope::UNDERLYING_) return refuse(R::WRONG_PHASE_, l.symbol + ": its underlying is halted");
+  if (l.session.holds & HaltScope::EX_DATE_)
+    return refuse(R::WRONG_PHASE_, l.symbol + ": a corporate action is due; start clearing, or resume this symbol to go without");
   if (l.matching.is_ipo && phase != Phase::PRE_OPEN_ && phase != Phase::OPENING_AUCTION_)
     return refuse(R::WRONG_PHASE_, l.symbol + ": its IPO is not released");
   return permit(l.id());
@@ -94,7 +96,7 @@ inline std::vector<Order*> ended_by(State& s, const SetPhase& c) {
 }
 inline void effect(State& s, Emitter& out, const SetPhase& c) {
   Listing& l = *s.listing(c.instrument_id);
-  if (!is_end(c.phase)) l.session.holds &= HaltScope::UNDERLYING_;
+  if (!is_end(c.phase)) l.session.holds &= HaltScope::UNDERLYING_ | HaltScope::EX_DATE_;
   if (c.phase == Phase::HALTED_) l.session.holds |= HaltScope::INSTRUMENT_;
   step(s, out, l, c.phase, {c.operator_, ""});
 }

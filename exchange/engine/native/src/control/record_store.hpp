@@ -1,6 +1,7 @@
 // R12.1: writing and deleting records. A record deduplicates the request that wrote it last.
 #pragma once
 
+#include "control/ex_date_hold.hpp"
 #include "control/refdata.hpp"
 #include "risk/price_guard.hpp"
 
@@ -24,6 +25,7 @@ inline Verdict judge_write(State& s, const PutRecord& c) {
   auto record = s.records.find(c.namespace_, c.key);
   if (!is_name(c.namespace_)) return refuse(R::INVALID_NAME_, "namespace");
   if (c.key.empty()) return refuse(R::INVALID_FIELD_, "key");
+  if (Listing* l = held_listing(s, c.namespace_, c.key); l && l->is_retired()) return refuse(l->why_gone(), l->symbol);
   if (!record && s.records.size() >= kRecordsMax)
     return refuse(R::LIMIT_REACHED_, std::to_string(kRecordsMax) + " records");
   size_t freed = record ? c.key.size() + record->value.size() : 0;
@@ -47,8 +49,11 @@ inline void follow_record(State& s, Emitter& out, std::string_view space, std::s
 
 inline void store_record(State& s, Emitter& out, const PutRecord& c) {
   StoredRecord record = written(s, out, c, c.value);
-  s.records.put(record);
+  Listing* held = held_listing(s, c.namespace_, c.key);
+  uint64_t former_ns = held ? ex_date_of(s, *held) : 0;
+  s.put_record(record);
   out.emit(RecordChanged{0, record});
+  if (held) follow_ex_date(s, out, *held, former_ns);
   follow_record(s, out, c.namespace_, c.key);
   if (c.namespace_ == kSubAccounts) link_listed(s, out, c.key, c.value);
 }
@@ -71,8 +76,11 @@ inline Verdict judge(State& s, const DeleteRecord& c) {
 }
 
 inline void effect(State& s, Emitter& out, const DeleteRecord& c) {
+  Listing* held = held_listing(s, c.namespace_, c.key);
+  uint64_t former_ns = held ? ex_date_of(s, *held) : 0;
   s.records.erase(c.namespace_, c.key);
   out.emit(RecordChanged{1, written(s, out, c, "")});
+  if (held) follow_ex_date(s, out, *held, former_ns);
   follow_record(s, out, c.namespace_, c.key);
 }
 

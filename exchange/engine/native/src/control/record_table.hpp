@@ -8,6 +8,14 @@
 
 namespace lockstep {
 
+// The decimal number in a record's key or value; 0 if it is anything else.
+inline uint64_t number_in(std::string_view text) {
+  if (text.size() > kDigitsMax || text.find_first_not_of("0123456789") != text.npos) return 0;
+  uint64_t number = 0;
+  for (char digit : text) number = 10 * number + static_cast<uint64_t>(digit - '0');
+  return number;
+}
+
 class RecordTable {
  public:
   size_t size() const { return rows_.size(); }

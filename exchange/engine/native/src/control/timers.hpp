@@ -7,6 +7,7 @@ namespace lockstep {
 
 namespace TimerKind {
 enum : int {
+  EX_DATE = 0,
   GOOD_TILL_DATE = 1,
   CALL_END = 2,
   CALL_UNCROSS = 3,

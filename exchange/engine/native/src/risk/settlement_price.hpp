@@ -27,6 +27,20 @@ inline int64_t entry_price(State& s, const Listing& l) {
   return interest ? static_cast<int64_t>(max(min(perp::quotient(cost, interest * l.scale), kPriceMax), 1).w[0]) : 0;
 }
 
+// The average of the fewest last minutes that are not thin, if `price` lags it; else 0.
+[[gnu::cold]] inline int64_t outdated_by(const Listing& l, int64_t price, const Int256& interest) {
+  u128 qty = 0;
+  Int256 value;
+  for (auto row = l.session.late.rbegin(); row != l.session.late.rend(); ++row) {
+    qty += row->qty;
+    value += row->value;
+    if (times(Int256(qty), kThinVolume) < interest) continue;
+    auto latest = static_cast<int64_t>(floor_div(value, qty).low());
+    return std::abs(price - latest) > l.width_at(latest) / 2 ? latest : 0;
+  }
+  return 0;
+}
+
 [[gnu::cold]] inline Settlement settlement_of(State& s, const Listing& l) {
   const ValuationChanged& v = l.guard.valuation;
   int64_t price = final_price(l), index = l.supplied.mark.index_price;
@@ -35,12 +49,14 @@ inline int64_t entry_price(State& s, const Listing& l) {
   int64_t anchor = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
   if (!anchor && price) anchor = entry_price(s, l);
   auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
-  if (price == held_by(v, price) && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
+  bool may_lag = !v.price && !l.session.auction_close && !l.session.late.empty();
+  if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
   Int256 interest = open_interest_of(s, l), volume;
   for (auto& row : l.session.late) volume += Int256(row.qty);
   bool is_thin = times(volume, kThinVolume) < interest;
   if (is_thin || !l.session.auction_close) price = held_by(v, price);
   bool is_doubted = v.is_stale || (is_far() && (index || v.price || is_thin));
+  if (interest && !is_doubted && may_lag) return {price, outdated_by(l, price, interest)};
   return {price, price && interest && is_doubted ? anchor : 0};
 }
 

@@ -2,6 +2,7 @@
 // Of the lines of an account only those that changed are valued (valuation_cache.hpp).
 #pragma once
 
+#include "accounts/accrued_interest.hpp"
 #include "accounts/fees.hpp"
 #include "risk/offsets.hpp"
 
@@ -99,13 +100,17 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
   const FeeSchedule* f = schedule_of(s, l.id(), owner.member_id);
   stake.fee_ppm = worst_fee_ppm(f);
   stake.fixed = f && (worst_per_unit(*f) || f->per_order) ? f : nullptr;
+  static constexpr FeeSchedule no_fees{};
+  stake.accrues = accrues_interest(s, l);
+  if (stake.accrues && !stake.fixed) stake.fixed = &no_fees;
 }
 
-// The most that the open buys of a stake can cost in fees.
+// The most that the open buys of a stake can cost in fees and accrued interest.
 [[gnu::always_inline]]
 inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty, const Change* c) {
   Int256 fee = fee_of(value, stake.fee_ppm);
   if (!stake.fixed) [[likely]] return fee;
+  if (stake.accrues) fee += l.worst_interest(qty);
   return fee + worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
 }
 

@@ -15,6 +15,7 @@ struct alignas(64) Stake {
   AccountEntry* owner = nullptr;
   uint32_t fee_ppm = 0;    // the most that the owner pays there
   bool is_marked = false;  // it stands in `marked` of its instrument
+  bool accrues = false;    // its buys reserve interest; `fixed` is then set
   const FeeSchedule* fixed = nullptr;  // the owner's fees, if some are fixed; known with `fee_ppm`
   Sums sums;                           // as they stand in the totals of its owner
   RiskGroup* group = nullptr;          // these two for an instrument that `is_grouped`
@@ -115,6 +116,7 @@ class Stakes {
     Charge charge;
     if (l.underlying) charge.margin = saturated(is_buy ? max(value, 0) : short_charge(a.limits, l, qty));
     if (l.has_fixed_fees) charge.fees = saturated(l.fixed_fee(l.most_per_unit, std::max<int64_t>(qty, 0), l.most_per_order));
+    if (is_buy && l.instrument.bond.coupon_ppm) charge.fees += saturated(l.worst_interest(std::max<int64_t>(qty, 0)));
     return charge;
   }
 

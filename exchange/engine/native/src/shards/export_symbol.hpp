@@ -55,6 +55,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   }
   if (risk_group_of(l) != l.id()) return "it is in a spread group; take it out";
   if (l.matching.is_ipo) return "its IPO is not released";
+  if (ex_date_of(s, l)) return "it has a corporate action ahead; move it after the ex-date, or cancel the action";
   if (l.open_count > kMovedOrdersMax) return "it has more than " + std::to_string(kMovedOrdersMax) + " open orders";
   std::vector<Order*> orders = ended_by(s, c);
   if (auto tied = session_orders(s, orders); !c.cancel_session_orders && !tied.empty())

@@ -37,6 +37,8 @@ inline std::string padded(uint64_t number, size_t digits) {
   if (c.write.key.size() > 200 - kVersionDigits) return refuse(R::INVALID_FIELD_, "key");
   if (c.amount.negative() && -c.amount > free_cash(s, c.account_id, s.currency_id(c.currency)))
     return refuse(R::INSUFFICIENT_BALANCE_, std::string(c.currency));
+  if (c.amount.negative())
+    if (Verdict v = refuse_uncleared(s, c.account_id, s.currency_id(c.currency), -c.amount); v.reason) return v;
   return judge_write(s, c.write);
 }
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const MoveFunds& c) {

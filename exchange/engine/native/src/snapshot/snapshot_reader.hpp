@@ -373,7 +373,7 @@ class SnapshotReader {
   }
   void load_services() {
     State& s = *state_;
-    section<StoredRecord>([&](const StoredRecord& r) { s.records.put(r); });
+    section<StoredRecord>([&](const StoredRecord& r) { s.put_record(r); });
     section<WithdrawalHold>([&](const WithdrawalHold& r) { s.store_hold(r); });
   }
 

@@ -1,0 +1,23 @@
+"""What the engine holds back for the clearing service (R7.8, R12.4, R14.4)."""
+
+from __future__ import annotations
+
+from exchange.model.units import NS_PER_S
+
+HELD_THROUGH = "held_through"
+"""Key in `clearing.progress`: the id of the last trade that the withdrawal holds cover."""
+COLLECTS_INTEREST = "interest"
+"""Key in `clearing.progress`: present if clearing debits the accrued interest of bond trades."""
+INTEREST_PREFIX = "interest:"
+"""With a trade id, the name of the obligation that keeps its accrued interest reserved."""
+UNCLEARED_MAX = 20_000
+"""The most trades that a withdrawal is checked against. Further behind, nothing is withdrawn."""
+BRIEF_HOLD_NS = 60 * NS_PER_S
+"""An ex-date hold that ends within this time needs no reopening auction."""
+EX_DATE_DETAIL = "a corporate action is due; start clearing, or resume this symbol to go without"
+DIGITS_MAX = 19
+
+
+def number_in(text: bytes) -> int:
+    """The decimal number in a record's key or value; 0 if it is anything else."""
+    return int(text) if text.isdigit() and len(text) <= DIGITS_MAX else 0

@@ -1,0 +1,55 @@
+"""Tell the engine from when an instrument must wait for a corporate action (R7.8)."""
+
+from __future__ import annotations
+
+from exchange.model.enums import InstrumentStatus
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.calendars import add_days, end_ns
+
+_LATEST_NS = 2**63 - 1
+
+
+def being_changed(books: Books) -> set[int]:
+    """The instruments to which, or to whose options, the engine has yet to apply a change."""
+    return {
+        effect.arguments[name]
+        for effect in books.effects.values()
+        for name in ("instrument", "underlying")
+        if effect.arguments.get(name)
+    }
+
+
+def follow(books: Books) -> None:
+    """Set each hold to the next ex-date. One that has begun lasts until the action is applied."""
+    wanted: dict[int, int] = {}
+    for action in books.actions.values():
+        if action.status != "announced" or action.kind == "symbol_change":
+            continue
+        instrument = books.market.instruments[key := action.instrument]
+        if books.has_rules_11(instrument) and instrument.status == InstrumentStatus.ACTIVE:
+            due_ns = end_ns(add_days(action.ex_date, -1), books.rules.zone) - books.head.ahead_ns
+            wanted[key] = min(max(due_ns, 1), wanted.get(key, _LATEST_NS))
+    busy = being_changed(books) if books.ex_date_holds else set()
+    for key in sorted({*wanted, *books.ex_date_holds}):
+        is_changed = wanted.get(key) != books.ex_date_holds.get(key)
+        if is_changed and not (key in busy and is_due(books, key)):
+            _send(books, key, wanted.get(key, 0))
+
+
+def is_due(books: Books, key: int) -> bool:
+    """Whether an instrument's hold has begun."""
+    return 0 < books.ex_date_holds.get(key, 0) <= books.now_ns - books.head.ahead_ns
+
+
+def hold_now(books: Books, key: int) -> None:
+    """Hold an instrument for a split, even if an operator has resumed it meanwhile."""
+    _send(books, key, books.now_ns - books.head.ahead_ns)
+
+
+def _send(books: Books, key: int, due_ns: int) -> None:
+    reason = f"ex-date hold of {books.market.instruments[key].symbol}"
+    books.command("hold_ex_date", reason, held=key, due_ns=due_ns)
+    if due_ns:
+        books.ex_date_holds.put(key, due_ns)
+    else:
+        books.ex_date_holds.drop(key)

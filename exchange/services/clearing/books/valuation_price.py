@@ -1,0 +1,134 @@
+"""R19.6: the price at which clearing pays, and whether it can be trusted."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container
+from fractions import Fraction
+
+from exchange.engine.reference.risk.marks import quoted_mark, width_at
+from exchange.engine.reference.state import Listing, State
+from exchange.model.enums import InstrumentStatus
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.valuation import THIN_VOLUME, ValuationChanged
+from exchange.model.notation.price_scale import PriceScale
+from exchange.services.clearing.amounts import value_at
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import StatedPrice
+
+TRADES_MAX = 10_000
+"""How many of the last trades are weighed. If all of them together are thin, the anchor decides."""
+NO_ANCHOR = StatedPrice(0, 0)
+
+
+def add_listing(books: Books, state: State, key: int) -> Listing:
+    """List an instrument in a closed market of the reference engine, at the books' prices."""
+    market = books.market
+    listing = state.add_listing(market.instruments[key])
+    listing.last_price, listing.session.has_traded = market.marks.get(key, 0), key in market.marks
+    listing.margin = market.margin_terms.get(key, listing.margin)
+    listing.supplied = market.supplied.get(key, listing.supplied)
+    listing.guard.valuation = market.valuations.get(key, listing.guard.valuation)
+    return listing
+
+
+def _listing(books: Books, key: int) -> Listing:
+    state = State()
+    listing = add_listing(books, state, key)
+    if underlying := listing.instrument.option.underlying_id:
+        add_listing(books, state, underlying)
+        state.link_option(listing)
+    return listing
+
+
+def price_of(books: Books, instrument: Instrument) -> int:
+    """The engine's valuation price without its quotes; before rules version 11, the last price."""
+    key, mark = instrument.instrument_id, books.market.mark(instrument)
+    if not books.has_rules_11(instrument) or key in books.market.perpetuals:
+        return mark
+    return quoted_mark(_listing(books, key)) or mark
+
+
+def unit_value(books: Books, instrument: Instrument) -> int:
+    """The cash value of one base unit at that price."""
+    return value_at(instrument, price_of(books, instrument))
+
+
+def open_interest(books: Books, instrument: Instrument) -> int:
+    """The sum of the long positions."""
+    return sum(qty for qty in books.holders(instrument).values() if qty > 0)
+
+
+def doubt(books: Books, instrument: Instrument, qty: int) -> str:
+    """Why nothing may be paid on a quantity at `price_of`; "" if it may."""
+    market, key = books.market, instrument.instrument_id
+    supplied = market.supplied.get(key)
+    is_checked = books.has_rules_11(instrument) and instrument.status == InstrumentStatus.ACTIVE
+    if not (qty and is_checked) or (supplied and supplied.mark.mark_price):
+        return ""
+    valuation = market.valuations.get(key, ValuationChanged(key))
+    span = market.anchors.get(key, NO_ANCHOR), books.head.last_trade
+    return doubt_as_of(books, valuation, market.marks.get(key, 0), abs(qty), span)
+
+
+def doubt_as_of(
+    books: Books, valuation: ValuationChanged, price: int, qty: int, span: tuple[StatedPrice, int]
+) -> str:
+    """The same for a price that was not supplied. `span` is the anchor and last trade then."""
+    instrument = books.market.instruments[valuation.instrument_id]
+    shown = PriceScale.of(instrument).text
+    what = f"the price {shown(valuation.held(price))} of {instrument.symbol}"
+    if valuation.is_stale or valuation.withheld_price:
+        return f"{what} is {'stale' if valuation.is_stale else 'withheld'}"
+    if valuation.price or not price:
+        return ""
+    supported = _supported(books, valuation.instrument_id, price, qty, span)
+    return "" if supported == price else f"{what} rests on thin trades far from {shown(supported)}"
+
+
+def _supported(books: Books, key: int, price: int, qty: int, span: tuple[StatedPrice, int]) -> int:
+    """`price`, unless the newest trades that are not thin, or else the anchor, are far from it."""
+    listing, volumes, (anchor, last_trade) = _listing(books, key), Counter[bool](), span
+
+    def is_far(other: int) -> bool:
+        return abs(price - other) > width_at(listing, other)
+
+    for other, size in books.history.last_trades(key, anchor.after_trade, last_trade, TRADES_MAX):
+        volumes[far := is_far(other)] += size
+        if volumes[far] * THIN_VOLUME >= qty:
+            return other if far else price
+    return anchor.price if anchor.price and is_far(anchor.price) else price
+
+
+def set_anchor(books: Books, key: int, price: int) -> None:
+    """Note a price that did not come from trades alone."""
+    if price:
+        books.market.anchors.put(key, StatedPrice(price, books.head.last_trade))
+
+
+def convert_anchor(books: Books, instrument: Instrument, factor: Fraction) -> None:
+    """Carry the anchor over an ex-date, before the mark changes. Earlier trades end with it."""
+    market, key = books.market, instrument.instrument_id
+    if books.has_rules_11(instrument):
+        span = market.anchors.get(key, NO_ANCHOR), books.head.last_trade
+        price, qty = price_of(books, instrument), open_interest(books, instrument)
+        set_anchor(books, key, int(_supported(books, key, price, qty, span) * factor))
+
+
+def is_broad_auction(books: Books, key: int, price: int, qty: int) -> bool:
+    """Whether a price is that of the last closing auction, and that was not thin for a quantity."""
+    auction = books.market.auctions.get(key)
+    if auction is None or auction.price != price:
+        return False
+    trades = books.history.last_trades(key, auction.after_trade, books.head.last_trade, TRADES_MAX)
+    return sum(size for at, size in trades if at == price) * THIN_VOLUME >= qty
+
+
+def waits(books: Books) -> list[str]:
+    """What waits for a trustworthy price, each with its remedy."""
+    live: dict[str, Container[int]] = {
+        "default": books.defaulted,
+        "fail": books.obligations,
+        "expiry": books.expiries,
+    }
+    return [why for (kind, key), why in sorted(books.price_waits.items()) if key in live[kind]]

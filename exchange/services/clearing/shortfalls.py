@@ -1,0 +1,69 @@
+"""Fetch from an account's other shards what one shard lacks for a debit."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+from exchange.api.v1.risk_service_pb2 import Balance
+from exchange.client import NotFoundError, RefusedError
+from exchange.model.money.risk import AccountType
+from exchange.rpc.translate.money import cash_amount
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.records import Leg
+from exchange.services.clearing.books.views import owner
+from exchange.services.runtime import Context, Shard
+
+
+async def cover_debits(
+    ctx: Context[Any], market: Market, to: Shard, legs: list[Leg], reason: str
+) -> None:
+    """Move withdrawable funds to the shard that will book some legs. They stay their owner's.
+
+    A repeat finds them there and moves nothing. A cash account waits for a shard that is down.
+    """
+    debits: Counter[tuple[int, str]] = Counter()
+    for leg in legs:
+        if not market.security(leg.unit):
+            debits[leg.account, leg.unit] -= leg.amount
+    for (account, asset), debit in (+debits).items():
+        whose, is_cash = (
+            owner(market, account),
+            market.account_types.get(account) == AccountType.CASH,
+        )
+        here = await _balance(to, whose, asset)
+        free = _amount(here.cash) - _amount(here.reserved if is_cash else here.in_perpetuals)
+        lacking = debit - max(free, 0)
+        for shard in sorted(ctx.shards, key=lambda one: one.is_down):
+            if lacking <= 0 or shard is to:
+                continue
+            if shard.is_down and is_cash:
+                raise shard.outage()
+            there = await shard.if_up(_balance(shard, whose, asset)) or Balance()
+            if not (part := min(lacking, _amount(there.withdrawable))):
+                continue
+            try:
+                await ctx.client.transfer_to_shard(
+                    asset,
+                    text(part),
+                    from_shard=shard.name,
+                    to_shard=to.name,
+                    reason=f"for {reason}",
+                    **whose,
+                )
+                lacking -= part
+            except RefusedError as error:  # just spent; the debit is due all the same
+                ctx.log.warning("shard %s cannot fund %s: %s", shard.name, reason, error.message)
+
+
+async def _balance(shard: Shard, whose: dict[str, str], asset: str) -> Balance:
+    try:
+        (held,) = await shard.client.portfolios(whose["member"], account=whose["account"])
+    except NotFoundError:  # the mirror has yet to copy the account, so it has nothing there
+        return Balance()
+    return next((row for row in held.balances if row.currency == asset), Balance())
+
+
+def _amount(shown: str) -> int:
+    return cash_amount(shown, "balance")

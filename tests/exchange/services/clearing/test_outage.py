@@ -1,0 +1,91 @@
+"""What the engine holds back while the clearing service is down."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.client import ClientError
+from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import CLEARING_PROGRESS
+from tests.exchange.services.clearing.rig import january, set_clock
+from tests.exchange.services.clearing.test_risk_model import account, money, owed
+from tests.service_rig import refusal
+from tests.waiting import eventually
+
+
+async def bid(desk, symbol, price):
+    return (await desk.client("alice").submit_order(symbol, "buy", 1, price)).reject_reason
+
+
+async def stop_after(desk, key):
+    records = desk.venue.context("clearing").records
+    await eventually(lambda: records.get(CLEARING_PROGRESS, key))
+    await desk.venue.stop("clearing")
+
+
+async def restart(desk):
+    await desk.venue.restart("clearing")
+    await desk.idle()
+
+
+async def test_the_market_opens_without_a_share_until_that_is_split(desk):
+    bob = desk.client("bob")
+    await bob.submit_order("ABC", "sell", 10, "100", tif="GTC", cl_ord_id="s")
+    await desk.client("alice").submit_order("ABC", "buy", 4, "100")
+    await desk.announce("ABC", "split", 10, ratio="2:1")
+    await desk.admin.close_session()
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(10))
+    with pytest.raises(ClientError, match="a corporate action is due"):
+        await desk.admin.open_session("ABC")
+    await desk.admin.open_session()
+    assert await bid(desk, "ABC", "100") == R.INSTRUMENT_HALTED
+    assert not await bid(desk, "XYZ", "25")
+    await restart(desk)
+    assert not await bid(desk, "ABC", "50")
+    order = await bob.get_order("s")
+    assert (order.order_qty, order.cum_qty, order.avg_px) == (20, 9, 50 * 10**9)
+
+
+async def test_a_dividend_holds_a_share_and_a_canceled_one_does_not(desk):
+    for symbol in ("XYZ", "ABC"):
+        await desk.announce(symbol, "cash_dividend", 10, amount="1")
+    await desk.do("CancelCorporateAction", action_id=1)
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(10))
+    assert await bid(desk, "ABC", "100") == R.INSTRUMENT_HALTED
+    assert not await bid(desk, "XYZ", "25")
+    await restart(desk)
+    assert not await bid(desk, "ABC", "99")
+
+
+async def test_proceeds_that_clearing_has_not_seen_cannot_be_withdrawn(desk):
+    await desk.cash("bob", "50")
+    await desk.configure(hold_unsettled=True)
+    await stop_after(desk, "held_through")
+    await desk.trade("alice bob 10 ABC 100")
+    with pytest.raises(ClientError, match="clearing has yet to see"):
+        await desk.cash("bob", "-51")
+    await desk.cash("bob", "-50")
+    await restart(desk)
+    assert await refusal(desk.cash("bob", "-1")) == "INSUFFICIENT_BALANCE"
+    await desk.configure(hold_unsettled=False)
+    records = desk.venue.context("clearing").records
+    await eventually(lambda: not records.get(CLEARING_PROGRESS, "held_through"))
+    await desk.cash("bob", "-1000")
+
+
+@pytest.mark.parametrize(("coupon_day", "left"), [(13, "1.33"), (11, "31")])
+async def test_accrued_interest_stays_reserved_until_it_is_debited(desk, coupon_day, left):
+    """A coupon is 30, so 31 are reserved. On the 11th, 178 days have accrued, or none."""
+    await desk.bond(january(coupon_day).replace(month=7))
+    await account(desk, "alice", "cash", "1020.99")
+    await stop_after(desk, "interest")
+    assert await bid(desk, "BND", "99") == R.INSUFFICIENT_CASH
+    await desk.cash("alice", "0.01")
+    await desk.trade("alice bob 1 BND 99")
+    assert await money(desk, "alice", "cash withdrawable") == "31 0"
+    assert await bid(desk, "XYZ", "25") == R.INSUFFICIENT_CASH
+    await restart(desk)
+    assert await money(desk, "alice", "cash withdrawable") == f"{left} {left}"
+    assert await owed(desk) == []
