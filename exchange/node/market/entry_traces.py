@@ -41,7 +41,7 @@ class EntryTraces:
         member = owner.name if owner else ""
         entry = encode_entry(0, 0, 0, submission.command_count, submission.body)
         for command in map(decode_command, command_records(entry)):
-            cl_ord_id = getattr(command, "cl_ord_id", "")
+            cl_ord_id = _client_id(command)
             if trace_id := self._traces.sample(member, cl_ord_id):
                 found.append((trace_id, type(command).__name__, cl_ord_id))
         if found:
@@ -72,3 +72,9 @@ class EntryTraces:
             whole = f"node {kind}", marks[0], marks[-1]
             has_gateway = sampled.gateway in TRACING_GATEWAYS
             self._traces.node(trace_id, whole, stages, attributes, has_gateway=has_gateway)
+
+
+def _client_id(command: object) -> str:
+    """A list goes by its first order."""
+    command = getattr(command, "orders", [command])[0]
+    return getattr(getattr(command, "order", getattr(command, "replace", command)), "cl_ord_id", "")

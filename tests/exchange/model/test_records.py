@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from exchange.engine.reference.retirement.retire import TRADES_PER_EVENT
-from exchange.model.command import Command, CommandKind
+from exchange.model.command import Command, CommandKind, NewOrderList
 from exchange.model.event import Event, EventKind
 from exchange.model.layout import FIXED_CODES, LIST_MAX, STRING_MAX, CodecError, Layout
 from exchange.model.market.auction_event import TradingRulesChanged
@@ -22,6 +22,7 @@ from exchange.model.money.margin import (
 )
 from exchange.model.money.perpetual import TIERS_MAX, PerpetualTerms
 from exchange.model.money.transfer import LEGS_MAX, SetObligations, Transfer
+from exchange.model.orders.order_limits import LIST_SIZES
 from exchange.model.orders.retirement import TradesRetired
 from exchange.model.wire.codec import RECORD_HEAD_SIZE
 from exchange.model.wire.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVENTS
@@ -31,6 +32,7 @@ from tests.strategies import wild_record
 LAYOUTS = [*COMMANDS.values(), *EVENTS.values()]
 EXAMPLES = settings(max_examples=often(5, thorough=20))
 MOST_ROWS = {
+    NewOrderList: max(LIST_SIZES),
     Transfer: LEGS_MAX,
     SetObligations: LEGS_MAX,
     TradesRetired: TRADES_PER_EVENT,

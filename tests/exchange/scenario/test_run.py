@@ -96,7 +96,6 @@ def test_every_look_can_fail(look: str) -> None:
 @pytest.mark.parametrize(
     "line",
     [
-        "> replace m1 A1 expire=+1h",
         "> replace m1 A1 min_qty=5",
         "instrument XYZ tick=1 lot=1 schedule=x",
     ],

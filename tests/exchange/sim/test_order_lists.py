@@ -58,3 +58,11 @@ def test_a_limit_becomes_a_market_order_only_if_the_account_can_pay(market):
     assert market.replace("cy", bid, order_type="market").reason == "INSUFFICIENT_CASH"
     assert market.replace("cy", bid, 9, order_type="market", tif="fok").order.status == "filled"
     assert market.cash("cy") == 50
+
+
+def test_a_day_exit_that_is_forgotten_as_the_day_ends(market):
+    market.add_instrument("LST")
+    market.submit("cy", "LST", "buy", 10, 100, "gtc", cl_ord_id="entry")
+    market.submit("cy", "LST", "sell", 10, 103, parent="entry")
+    market.advance("1h")
+    assert [one.status for one in market.end_day().orders] == ["expired"]

@@ -69,7 +69,8 @@ def follow_brackets(state: State, out: Emitter) -> None:
             parent = None
         kept, entering = [], []
         for row in book.exits.pop(parent_id, []):
-            order = state.orders[row.order_id]
+            if (order := state.orders.get(row.order_id)) is None:
+                continue  # it expired with the day, whose orders are already forgotten
             is_trading = state.listings[order.instrument_id].phase == Phase.CONTINUOUS
             was_suspended = order.is_suspended
             if order.leaves_qty and row.due_qty and is_trading and _grow(state, out, order, row):

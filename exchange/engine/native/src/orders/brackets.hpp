@@ -108,6 +108,7 @@ inline void follow_brackets(State& s, Emitter& out) {
     std::vector<std::pair<Order*, bool>> entering;
     for (BracketExit& row : std::exchange(kept, {})) {
       Order* o = s.orders.find(row.order_id);
+      if (!o) continue;  // it expired with the day, whose orders are already forgotten
       bool was_suspended = o->is_suspended(), is_trading = s.at(o).phase == Phase::CONTINUOUS_;
       if (o->leaves_qty && row.due_qty && is_trading && grow_exit(s, out, o, row))
         entering.push_back({o, was_suspended});
