@@ -266,6 +266,8 @@ def test_reference_data_is_added_and_changed(exctl: Exctl) -> None:
         *(symbol, "buy", "1", "10.50"),
         code=1,
     )
+    assert exctl.json("account", "reduce-only", member, "second")["reduce_only"]
+    assert not exctl.json("account", "reduce-only", member, "second", "--off")["reduce_only"]
     back = exctl.json("account", "enable", member, "second")
     accounts = exctl.json("account", "list", member)["accounts"]
 

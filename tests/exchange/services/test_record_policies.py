@@ -19,8 +19,10 @@ from exchange.feeds.market.adjustments import adjustment_record
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
 from exchange.model.store import namespaces
 from exchange.model.store.shards import Progress
+from exchange.model.versions.rules_version import RULES_10
 from exchange.node.data.forking import Forking
 from exchange.node.market import host, pruner
+from exchange.node.market.active_rules import ActiveRules
 from exchange.services.surveillance.watch_lists import unreadable_row
 from tests.exchange.gateway.test_unreadable_records import alarms_of, is_rejected
 from tests.exchange.node.market.test_risk_reducing import is_killed
@@ -376,7 +378,8 @@ async def test_the_mirror_outlasts_stray_records(tmp_path):
 
 
 @bad_values
-async def test_a_kill_switch_reaches_all_sub_accounts(tmp_path, problem, value):
+async def test_a_kill_switch_reaches_all_sub_accounts(tmp_path, monkeypatch, problem, value):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_10)
     async with venue(tmp_path) as v:
         for name in ("alice.a", "alice.b"):
             await v.admin.create_account("alice", name)

@@ -146,3 +146,10 @@ async def test_an_export_hides_no_earlier_file_and_can_take_back_an_edit(v):
     edited = exported.replace("reference_price = 25", "reference_price = 30")
     assert await apply(v, edited) == [{"reference_price": 30}]
     assert await apply(v, exported) == [{"reference_price": 25}]
+
+
+async def test_an_account_stays_reduce_only_unless_the_file_says_otherwise(v):
+    account = '[[accounts]]\nmember = "alice"\n'
+    for key, expected in (("reduce_only = true", True), ("", True), ("reduce_only = false", False)):
+        await apply(v, account + key)
+        assert (await v.admin.list_accounts("alice"))[0].reduce_only == expected

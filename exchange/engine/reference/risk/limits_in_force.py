@@ -36,7 +36,8 @@ def derive_limits(state: State, account_id: int) -> None:
 
 def derive_all_limits(state: State) -> None:
     """The shards, the edition or the rules version may have changed."""
-    edition, state.risk.shares = state.records.get((POLICIES, EDITION)), 1
+    key, state.risk.shares = (POLICIES, EDITION), 1
+    edition = state.records.get(key)
     if state.rules_version >= RULES_11 and edition and edition.value in DIVIDING_EDITIONS:
         state.risk.shares = len(list(state.records.irange((MAP,), (MAP + "\0",)))) or 1
     for account_id in state.accounts:

@@ -14,7 +14,9 @@ from exchange.client import kill_target
 from exchange.config.node_config import OuchConfig
 from exchange.model.enums import KillScope, Phase, Standing
 from exchange.model.store.namespaces import KEYS
+from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market import host
+from exchange.node.market.active_rules import ActiveRules
 from exchange.rpc.access.identities import Credential
 from exchange.rpc.access.kyc_status import find_account
 from storage.data_directory import DataDirectory
@@ -83,7 +85,15 @@ async def test_only_what_reduces_risk_passes(tmp_path, fill):
         await admin.delete_user("rita")
 
 
-async def test_stops_and_a_kyc_suspension_reach_sub_accounts(tmp_path, fill):
+async def test_reduce_only_can_be_set_but_not_lifted(tmp_path, fill):
+    async with venue(tmp_path) as v:
+        await fill(v)
+        assert (await v.admin.set_reduce_only("alice", "alice")).account.reduce_only
+        assert await refusal(v.admin.set_reduce_only("alice", "alice", False)) == FULL
+
+
+async def test_stops_and_a_kyc_suspension_reach_sub_accounts(tmp_path, fill, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_10)  # they need copies
     async with venue(tmp_path, "identity", config={"identity": {"sub_accounts_max": 1}}) as v:
         await v.admin.require_cash_accounts()
         await v.admin.create_account("alice", "c1", independent=True)
