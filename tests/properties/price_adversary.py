@@ -172,6 +172,8 @@ class PriceAdversary:
             venue.now_ns = min(max(due_ns, venue.now_ns + SECOND), end_ns)
             self.send()
         venue.now_ns = end_ns
+        if any(at_ns <= end_ns for at_ns in venue.books.close_outs_due.values()):
+            venue.wait(0)  # as the agent's clock record does
 
     def order(self, account, key, qty, price, tif=TimeInForce.GTC):
         how = Side.BUY if qty > 0 else Side.SELL, OrdType.LIMIT, tif, 0, 0

@@ -56,3 +56,11 @@ def test_clearing_pays_on_no_single_print():
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
 def test_no_variation_is_paid_on_an_average_that_the_market_has_left(engine):
     assert not any(play(seed, NEWEST_RULES, engine, player=PriceAdversary) for seed in (287, 323))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "seed", [1343, 1544, 1663], ids=["closing average", "guard price", "next step"]
+)
+def test_clearing_waits_for_a_price_that_lags_the_market(seed):
+    assert not play(seed, NEWEST_RULES, player=PriceAdversary)

@@ -113,6 +113,7 @@ def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
             records = list(group)
             books.cause = shard, records[0].seq
             _Command(books, fees, shard, [record.event for record in records]).apply()
+        default.fall_due(books)  # last: the entry may have moved the guard price again
         due_ns = timetable.next_due_ns(books)
     _clear(books, run, shard)
 
@@ -191,6 +192,11 @@ class _Command:
         books, market = self._books, self._books.market
         match event:
             case ValuationChanged(instrument_id=key):
+                former_price = market.valuations.get(key, event).price
+                if self._request_id or self._ends_day:
+                    market.moving_until.drop(key)
+                elif former_price and event.low < event.high:
+                    market.moving_until.put(key, books.now_ns + valuation_price.GUARD_REST_NS)
                 market.valuations.put(key, event)
                 valuation_price.set_anchor(books, key, event.price)
             case MarkChanged(mark=mark) if event.until_ts_ns:

@@ -13,7 +13,9 @@ from exchange.services.clearing.settlement import depository, fails
 
 def next_due_ns(books: Books) -> int:
     """When in the log the passing of time next changes the books."""
-    return _next_ns(books) - books.head.ahead_ns if books.head.date else 0
+    if not books.head.date:
+        return 0
+    return min([_next_ns(books), *books.close_outs_due.values()]) - books.head.ahead_ns
 
 
 def _next_ns(books: Books) -> int:

@@ -336,10 +336,12 @@ async def test_lots_and_former_terms_across_shards(tmp_path):
 async def test_clearing_fetches_what_a_shard_lacks_for_a_debit(tmp_path):
     async with both(tmp_path, "clearing") as v:
         desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
-        await desk.configure(commissions={"bob": {"minimum": "5"}})
-        await desk.cash("bob", "2")
+        await desk.trade("alice bob 1 ABC 100")
+        await desk.cash("bob", "-98")
         await desk.trade("alice bob 10 XYZ 25")
-        await desk.do("RunSettlement")
+        await desk.announce(
+            "ABC", "cash_dividend", 1, ex_date="today", amount="5", pay_date="today"
+        )
         held = [(await one.portfolios("bob"))[0].balances for one in shards.values()]
         assert [sum(int(row.cash) for row in rows) for rows in held] == [0, 247]
         await desk.reconcile()

@@ -73,6 +73,7 @@ class Books:
         engine_rules: the rules version of each shard, from version 10 on.
         defaulted: the next step of each default, and the successor's account.
         price_waits: why a "default", "fail" or "expiry" waits, by member, obligation or option.
+        close_outs_due: when to look again at a default that waits for a guard price to rest.
         ex_date_holds: from when the engine has been told to hold each instrument, in log time.
         last_trade_ids: by shard, since these books were loaded.
         booked_before: up to where each shard's events were in the books that these replace.
@@ -128,6 +129,7 @@ class Books:
         self.exercises = Stored(db, "exercise", str, Exercise)
         self.engine_rules = Stored(db, "engine_rules", int, int)
         self.price_waits = Stored(db, "price_wait", tuple[str, int], str)
+        self.close_outs_due = Stored(db, "close_out_due", int, int)
         self.ex_date_holds = Stored(db, "ex_date_hold", int, int)
         self.last_trade_ids: dict[int, int] = {}
         self.booked_before = Stored(db, "booked_before", int, int)

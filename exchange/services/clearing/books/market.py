@@ -27,6 +27,7 @@ class Market:
         traded_on: the shard whose terms and phase of an instrument count; absent = home.
         supplied: the marks from a service that are not stale.
         valuations: the engine's guard prices.
+        moving_until: when each guard price that follows the market counts as having reached it.
         anchors: the last price of each instrument that did not come from trades alone.
         auctions: the price of its last closing auction, and the last trade before that.
         perpetuals: the engine's last mark of each perpetual; 0 before the first.
@@ -45,6 +46,7 @@ class Market:
         self.margin_terms = Stored(db, "margin_terms", int, MarginTerms)
         self.supplied = Stored(db, "supplied", int, MarkChanged)
         self.valuations = Stored(db, "valuation", int, ValuationChanged)
+        self.moving_until = Stored(db, "moving_until", int, int)
         self.anchors = Stored(db, "anchor", int, StatedPrice)
         self.auctions = Stored(db, "auction", int, StatedPrice)
         self.perpetuals = Stored(db, "perpetual", int, int)

@@ -10,7 +10,7 @@ from exchange.engine.reference.risk.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
-from exchange.model.money.valuation import THIN_VOLUME, ValuationChanged
+from exchange.model.money.valuation import GUARD_REVIEW_NS, THIN_VOLUME, ValuationChanged
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
@@ -18,6 +18,8 @@ from exchange.services.clearing.books.records import StatedPrice
 
 TRADES_MAX = 10_000
 """How many of the last trades are weighed. If all of them together are thin, the anchor decides."""
+GUARD_REST_NS = 3 * GUARD_REVIEW_NS
+"""A guard price that has taken no step for so long has reached the market."""
 NO_ANCHOR = StatedPrice(0, 0)
 
 
@@ -91,7 +93,7 @@ def _supported(books: Books, key: int, price: int, qty: int, span: tuple[StatedP
     listing, volumes, (anchor, last_trade) = _listing(books, key), Counter[bool](), span
 
     def is_far(other: int) -> bool:
-        return abs(price - other) > width_at(listing, other)
+        return abs(price - other) > width_at(listing, other) // 2
 
     for other, size in books.history.last_trades(key, anchor.after_trade, last_trade, TRADES_MAX):
         volumes[far := is_far(other)] += size

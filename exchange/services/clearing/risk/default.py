@@ -59,6 +59,13 @@ def advance(books: Books) -> None:
             run_calls(books)
 
 
+def fall_due(books: Books) -> None:
+    """Try again the close-outs that have waited for a guard price to rest."""
+    if due := [member for member, at_ns in books.close_outs_due.items() if at_ns <= books.now_ns]:
+        books.close_outs_due.drop(*due)
+        advance(books)
+
+
 def _is_idle(books: Books) -> bool:
     return all(effect.error for effect in books.effects.values())
 
@@ -66,7 +73,12 @@ def _is_idle(books: Books) -> bool:
 def _has_prices(books: Books, member: int) -> bool:
     """Whether all that a defaulter holds has a trustworthy price. If not, note why it waits."""
     for instrument, qty in _priced(books, member):
-        if why := valuation_price.doubt(books, instrument, qty):
+        why = valuation_price.doubt(books, instrument, qty)
+        rests_ns = books.market.moving_until.get(instrument.instrument_id, 0)
+        if qty and not why and rests_ns > books.now_ns:
+            why = f"the price of {instrument.symbol} is still following the market"
+            books.close_outs_due.put(member, rests_ns)
+        if why:
             books.price_waits.put(
                 ("default", member),
                 f"the close-out of {books.market.members[member]} waits, as {why}; state it with "

@@ -99,7 +99,7 @@ def dump(url):
 
 async def calm_books(path, url=""):
     url = url or f"sqlite:///{path}/books.sqlite"
-    async with open_desk(path, config={"clearing": {"database": url}}) as desk:
+    async with open_desk(path, config={"clearing": {"database": url}}, edition=None) as desk:
         await fortnight(desk)
     return dump(url)
 
