@@ -185,6 +185,7 @@ def test_a_peg_follows_a_real_move_but_no_stub_quote(coin):
 def test_a_few_lots_set_no_settlement_on_the_first_day(market):
     market.add_instrument("F", asset_class="future")
     trade(market, "a", "b", "F 1000 100")
+    trade(market, "c", "d", "F 1 200300")  # the average cost is now 300
     for _ in range(6):
         market.advance("11m")
         trade(market, "c", "d", "F 1 300")
@@ -221,3 +222,15 @@ def test_a_margin_account_can_offer_its_position_after_a_gap(coin):
     trade(coin, "m", "b", "C 1 60000")
     assert coin.submit("m", "C", "sell", 1, 29_000).reason == "PRICE_OUT_OF_BAND"
     assert not coin.submit("m", "C", "sell", 1, 50_000).reason
+
+
+def test_a_second_dip_gets_its_own_wait_while_another_market_waits(perps):
+    perps.deposit("other", 100)
+    perps.move_margin("other", "Q", 100)
+    trade(perps, "other", "short", "Q 10 100")
+    index(perps, 89)
+    perps.advance("20s")
+    index(perps, 89, "Q")
+    index(perps, 100)
+    perps.advance("45s")
+    assert index(perps, 89) == []

@@ -210,6 +210,7 @@ struct State {
     l->set(i);
     instrument_ids[l->symbol] = l->id();
     l->currency_id = currency_id(l->currency);
+    l->currency_name = currencies[l->currency_id];
     if (l->is_pair) l->base_id = currency_id(l->base_asset);
     has_cross_margin |= l->is_pair || i.option.underlying_id;
     asset_links.reset();
@@ -305,12 +306,12 @@ struct State {
     return runaway.put(counts);
   }
 
-  // Keeps an obligation, unless it is zero.
   void put_record(const StoredRecord& r) {
     records.put(r);
     has_fees_or_guards |= r.namespace_ == kClearingProgress && r.key == kCollectsInterest;
   }
 
+  // Keeps an obligation, unless it is zero.
   void put_obligation(const ObligationChanged& row) {
     const Obligation& o = row.obligation;
     AccountEntry& a = *account(o.account_id);

@@ -55,7 +55,7 @@ class Adjusted(NamedTuple):
     price: int
     qty: int
     terms: OrderTerms
-    filled: int
+    filled: int = 0
 
 
 def _is_adjustable(state: State, order: Order) -> bool:

@@ -5,13 +5,14 @@ between two ticks; where it is odd it is rounded down. It is then never beyond a
 whole unit itself.
 
 There is none outside CONTINUOUS, while a side of the display is empty, and where the lit market
-itself could not print it: outside the static band (R7.1) or the dynamic one (R7.2). Dark orders
-then wait; nothing is interrupted.
+itself could not print it: outside the static band (R7.1), the dynamic one (R7.2) or the price
+protection (R19.3), or on a stale price. Dark orders then wait; nothing is interrupted.
 """
 
 from __future__ import annotations
 
 from exchange.engine.reference.control.bands import dynamic_band
+from exchange.engine.reference.risk.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 
@@ -27,6 +28,10 @@ def midpoint(state: State, listing: Listing) -> int:
     if not bid or not offer:
         return NO_PRICE
     price = (bid + offer) // 2
+    valuation, mark = listing.guard.valuation, quoted_mark(listing)
+    is_far = valuation.protection_bp and mark and abs(price - mark) > width_at(listing, mark)
+    if valuation.is_stale or is_far:
+        return NO_PRICE
     limits = listing.matching.band
     if limits.high and not limits.low <= price <= limits.high:
         return NO_PRICE

@@ -14,11 +14,15 @@ from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.marks import quoted_mark, width_at
-from exchange.engine.reference.risk.stale_positions import in_root
+from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
+from exchange.engine.reference.risk.price_protection import tighter
+from exchange.engine.reference.risk.requirements import Level, outright
+from exchange.engine.reference.risk.stale_positions import in_root, stale_margin
 from exchange.engine.reference.risk.valuation import Change, held_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
+from exchange.model.event import Restated
+from exchange.model.money.risk import AccountLimits
 from exchange.model.versions.rules_version import RULES_11
 
 
@@ -33,9 +37,20 @@ def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: i
     listing = state.listings[change.instrument_id]
     currency, limits = listing.instrument.currency, state.risk.account_limits[account_id]
     worth = collateral(state, account_id, currency, change)
-    closes = qty <= closable(state, account_id, listing, change.side)
-    funds = worth.equity if closes else worth.spare(limits)
+    funds = worth.spare(limits) - stale_margin(state, limits, currency)
+    if qty <= closable(state, account_id, listing, change.side):
+        freed = in_root(state, _freed(limits, listing, change.side, qty), currency)
+        funds = min(funds + freed, worth.equity)
     return in_root(state, loss * listing.scale, currency) <= funds
+
+
+def _freed(limits: AccountLimits, listing: Listing, side: int, qty: int) -> int:
+    """The margin that closing a quantity releases."""
+    value = qty * quoted_mark(listing) * listing.scale
+    if listing.underlying or listing.guard.valuation.is_stale:
+        return value
+    is_coin = listing.instrument.base_asset and side == Side.SELL
+    return 0 if is_coin else outright(limits, listing, Level.INITIAL, value, qty)
 
 
 def drop_unsafe_orders(state: State, out: Emitter, listing: Listing, side: int, limit: int) -> None:
@@ -51,7 +66,8 @@ def drop_unsafe_orders(state: State, out: Emitter, listing: Listing, side: int, 
             lambda x: (mark - x.price if side == Side.BUY else x.price - mark) > width,
             _within(opposite, side, limit),
         )
-        _drop_unfunded(state, out, mark, list(far))
+        _drop_unfunded(state, out, listing, list(far))
+        _cap_market_orders(state, listing, opposite)
 
 
 def _within(opposite: BookSide, side: int, limit: int) -> Iterator[Order]:
@@ -60,7 +76,18 @@ def _within(opposite: BookSide, side: int, limit: int) -> Iterator[Order]:
         yield from level.dark.values()
 
 
-def _drop_unfunded(state: State, out: Emitter, mark: int, far: list[Order]) -> None:
+def _cap_market_orders(state: State, listing: Listing, side: BookSide) -> None:
+    bound = protection_price(listing, side.side)
+    for order in list(side.market.values()):
+        is_far = tighter(side.side, order.cap_price, bound) != order.cap_price
+        if is_far and order.account_id in state.risk.margin_accounts:
+            state.withdraw(order)
+            order.cap_price = bound
+            state.rest(order)
+
+
+def _drop_unfunded(state: State, out: Emitter, listing: Listing, far: list[Order]) -> None:
+    mark = quoted_mark(listing)
     kept: dict[int, tuple[int, int]] = {}
     for order in far:
         if (owner := order.account_id) not in state.risk.margin_accounts:
@@ -69,6 +96,11 @@ def _drop_unfunded(state: State, out: Emitter, mark: int, far: list[Order]) -> N
         qty, loss = qty + order.leaves_qty, loss + order.leaves_qty * abs(order.price - mark)
         if covers_loss(state, owner, Change(order.instrument_id, order.side, 0, 0), qty, loss):
             kept[owner] = qty, loss
+        elif order.leaves_qty <= closable(state, owner, listing, order.side):
+            state.withdraw(order)
+            order.price, order.last_ts_ns = protection_price(listing, order.side), state.now_ns
+            out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))
+            state.rest(order)
         else:
             cancel(state, out, order, CancelReason.UNFUNDED)
 

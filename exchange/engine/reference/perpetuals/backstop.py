@@ -66,14 +66,16 @@ def carries(state: State, listing: Listing, worth: PoolWorth) -> bool:
     return True
 
 
-def end_waits(state: State) -> None:
-    """A round is over. If it left no deficit, the next one gets the whole time again.
+def keep_wait(state: State, instrument_id: int) -> None:
+    """A carried pool has a position there, to which its largest loss may move back."""
+    backstop = state.perpetuals.backstops[instrument_id]
+    backstop.carried = backstop.carried or 1
 
-    The markets end together, because a wallet's largest loss can move from one to another.
-    """
-    backstops = state.perpetuals.backstops.values()
-    for backstop in () if any(x.carried for x in backstops) else backstops:
-        if backstop.until_ns:
+
+def end_waits(state: State) -> None:
+    """A round is over. Where it left no deficit, the next one gets the whole time again."""
+    for backstop in state.perpetuals.backstops.values():
+        if backstop.until_ns and not backstop.carried:
             _wait_until(state, backstop, 0)
 
 

@@ -19,6 +19,7 @@ from exchange.engine.reference.perpetuals.backstop import (
     charge_budget,
     end_waits,
     fund_cover,
+    keep_wait,
     realised_deficit,
 )
 from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
@@ -122,6 +123,8 @@ def _step(state: State, out: Emitter, pool: PoolId) -> bool:
         listing = state.listings[position.instrument_id]
         has_traded = _close_in_book(state, out, position, worth)
         if not has_traded and carries(state, listing, worth):
+            for other in live:
+                keep_wait(state, other.instrument_id)
             return False
         if has_traded or _deleverage(state, out, position, worth):
             _note_forced(state, out, position, worth)

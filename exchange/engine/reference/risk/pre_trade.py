@@ -80,13 +80,14 @@ class Ask(NamedTuple):
     is what the order is reserved at. `flags` are those of a new or replaced order, else 0.
     """
 
-    flags: int
+    member_id: int
     account_id: int
     listing: Listing
     order_qty: int
     change: Change
     price: int
     is_stop_loss: bool = False
+    flags: int = 0
 
     def adds_nothing(self, state: State) -> bool:
         """Whether it adds nothing. Where slippage counts, a lower limit of a sale adds risk."""
@@ -179,7 +180,7 @@ def _refuse_exposure(state: State, limits: AccountLimits, ask: Ask) -> int:
             return refusal
     if ask.listing.perpetual:
         return 0
-    if needs_stale_collateral(state, limits, ask.change) and _opens(state, ask):
+    if needs_stale_collateral(state, limits, ask.change):
         return R.STALE_PRICE
     if ask.listing.instrument.base_asset:
         return refuse_pair_funds(state, limits, ask.change)
@@ -233,7 +234,9 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
         state, order, twin, Change(order.instrument_id, order.side, added[0], value, 1)
     )
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, terms.stop_price)
-    ask = Ask(order.flags, order.account_id, listing, qty, change, worst, is_stop_loss)
+    ask = Ask(
+        order.member_id, order.account_id, listing, qty, change, worst, is_stop_loss, order.flags
+    )
     return refuse_exposure(state, ask)
 
 
@@ -289,7 +292,16 @@ def refuse_replace(
         state, order, twin, Change(order.instrument_id, order.side, added[0], value)
     )
     is_stop_loss = _is_stop_loss(listing, order.side, price, terms.stop_price)
-    ask = Ask(order.flags, order.account_id, listing, order_qty, change, worst, is_stop_loss)
+    ask = Ask(
+        order.member_id,
+        order.account_id,
+        listing,
+        order_qty,
+        change,
+        worst,
+        is_stop_loss,
+        order.flags,
+    )
     return refuse_exposure(state, ask)
 
 
@@ -300,7 +312,7 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     change = Change(order.instrument_id, order.side, qty, value * listing.scale, int(is_new))
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
-    ask = Ask(0, order.account_id, listing, qty, change, price, is_stop_loss)
+    ask = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
     detail = state.perpetuals.refusal
     reason = refuse_exposure(state, ask)
     state.perpetuals.refusal = detail  # no rejection reports this one

@@ -31,6 +31,10 @@ def publish(state: State, out: Emitter, listing: Listing, valuation: ValuationCh
     if valuation != listing.guard.valuation:
         listing.guard.valuation = valuation
         out.emit(valuation)
+        if listing.pegs:
+            listing.peg_reference = (-1, -1)  # they are priced again after this command
+        if listing.pegs or listing.dark.places:
+            listing.book.touch()
         state.note_quotes(listing)
         schedule_sweep(state)
 
@@ -85,8 +89,13 @@ def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
     listing.guard.strays, listing.guard.scenarios = 0, last.scenarios
     state.note_quotes(listing)
     if last.mark_price:
-        is_stale = listing.phase == Phase.CONTINUOUS and not _is_quoted(listing)
-        publish(state, out, listing, pinned(listing, last.mark_price, is_stale=is_stale))
+        publish(state, out, listing, lapsed(listing, last.mark_price))
+
+
+def lapsed(listing: Listing, mark: int) -> ValuationChanged:
+    """The valuation once a supplied mark has ended."""
+    is_stale = listing.phase == Phase.CONTINUOUS and not _is_quoted(listing)
+    return pinned(listing, mark, is_stale=is_stale)
 
 
 def review_guard(state: State, out: Emitter, instrument_id: int) -> None:

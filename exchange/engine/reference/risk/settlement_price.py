@@ -36,7 +36,7 @@ def settlement_of(state: State, listing: Listing) -> Settlement:
         price = valuation.held(price)
     index = listing.supplied.mark.index_price
     lapsed = valuation.price if valuation.low == valuation.high else 0
-    anchor = index or lapsed or instrument.reference_price or _entry_price(state, listing, interest)
+    anchor = index or lapsed or instrument.reference_price or _far_entry(state, listing, price)
     is_far = abs(price - anchor) > width_at(listing, anchor)
     is_doubted = valuation.is_stale or (is_far and (index or valuation.price or is_thin))
     if interest and not (is_doubted or valuation.price or listing.session.auction_close):
@@ -44,12 +44,16 @@ def settlement_of(state: State, listing: Listing) -> Settlement:
     return Settlement(price, anchor if price and interest and is_doubted else 0)
 
 
-def _entry_price(state: State, listing: Listing, interest: int) -> int:
-    """The average price at which the open interest was bought."""
-    number = listing.instrument.instrument_id
-    longs = (owner for owner, held in state.positions.items() if held.get(number, 0) > 0)
-    cost = sum(state.risk.cost(owner, number) for owner in longs)
-    return max(min(cost // (interest * listing.scale), PRICE_MAX), 1) if interest else 0
+def _far_entry(state: State, listing: Listing, price: int) -> int:
+    """`price`, unless a quarter of all contracts cost far from it: then the largest such entry."""
+    number, total, far = listing.instrument.instrument_id, 0, []
+    for owner, held in state.positions.items():
+        if qty := abs(held.get(number, 0)):
+            entry = abs(state.risk.cost(owner, number)) // (qty * listing.scale)
+            entry, total = max(min(entry, PRICE_MAX), 1), total + qty
+            if abs(price - entry) > width_at(listing, entry):
+                far.append((qty, entry))
+    return max(far)[1] if far and 4 * sum(qty for qty, _ in far) >= total else price
 
 
 def _outdated_by(listing: Listing, price: int, interest: int) -> int:

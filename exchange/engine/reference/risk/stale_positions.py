@@ -5,9 +5,10 @@ from __future__ import annotations
 from exchange.engine.reference.risk.asset_rates import asset_links, rate_of, root_of, to_root
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.requirements import has_own_margin, share
-from exchange.engine.reference.risk.valuation import Change
+from exchange.engine.reference.risk.requirements import Level, outright
+from exchange.engine.reference.risk.valuation import Change, held_qty, open_quantities
 from exchange.engine.reference.state import State
+from exchange.model.enums import Side
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.units import CASH_SCALE
 
@@ -18,8 +19,10 @@ def in_root(state: State, amount: int, currency: str) -> int:
     return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
 
 
-def stale_value(state: State, account_id: int, currency: str, margin_bp: int = 0) -> int:
-    """The value of such holdings in a currency's pool, less the account's margin rate on them.
+def stale_value(
+    state: State, account_id: int, currency: str, limits: AccountLimits | None = None
+) -> int:
+    """The value of such holdings in a currency's pool, with `limits` less their initial margin.
 
     Options count at least at their strike.
     """
@@ -29,8 +32,10 @@ def stale_value(state: State, account_id: int, currency: str, margin_bp: int = 0
         is_stale = any(x and x.guard.valuation.is_stale for x in (listing, listing.underlying))
         if is_stale and root_of(state, listing.instrument.currency) == root:
             price = max(quoted_mark(listing), listing.instrument.option.strike_price)
-            value = in_root(state, abs(qty) * price * listing.scale, listing.instrument.currency)
-            total += value if has_own_margin(listing) else max(value - share(value, margin_bp), 0)
+            value = abs(qty) * price * listing.scale
+            if limits and not listing.underlying:
+                value = max(value - outright(limits, listing, Level.INITIAL, value, abs(qty)), 0)
+            total += in_root(state, value, listing.instrument.currency)
     for asset, link in asset_links(state).items():
         if link.pair and link.pair.guard.valuation.is_stale and link.root == root:
             total += in_root(state, abs(state.risk.balance(account_id, asset)), asset)
@@ -39,7 +44,7 @@ def stale_value(state: State, account_id: int, currency: str, margin_bp: int = 0
 
 def stale_margin(state: State, limits: AccountLimits, currency: str) -> int:
     """What such holdings need beyond their initial margin, so that they secure nothing."""
-    return stale_value(state, limits.account_id, currency, limits.margins_bp()[0])
+    return stale_value(state, limits.account_id, currency, limits)
 
 
 def free_margin(state: State, limits: AccountLimits, currency: str) -> int:
@@ -49,12 +54,16 @@ def free_margin(state: State, limits: AccountLimits, currency: str) -> int:
 
 
 def needs_stale_collateral(state: State, limits: AccountLimits, change: Change) -> bool:
-    """Whether only such holdings would cover a change to the account's orders."""
-    currency = state.listings[change.instrument_id].instrument.currency
-    if limits.account_type != AccountType.MARGIN:
+    """Whether only such holdings would cover a change to the account's orders.
+
+    A position can have both a stop and a take-profit without that.
+    """
+    account_id, listing = limits.account_id, state.listings[change.instrument_id]
+    currency, is_margin = listing.instrument.currency, limits.account_type == AccountType.MARGIN
+    if not (doubt := is_margin and stale_margin(state, limits, currency)):
         return False
-    doubt = stale_margin(state, limits, currency)
-    return (
-        doubt > 0
-        and 0 <= collateral(state, limits.account_id, currency, change).spare(limits) < doubt
-    )
+    held = held_qty(state, account_id, listing)
+    buys, sells = open_quantities(state, account_id, change.instrument_id)
+    if change.qty + (buys + 2 * held if change.side == Side.BUY else sells - 2 * held) <= 0:
+        return False
+    return 0 <= collateral(state, account_id, currency, change).spare(limits) < doubt

@@ -27,7 +27,7 @@ from exchange.engine.reference.risk.asset_rates import asset_links
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.order_holds import has_holds_in
-from exchange.engine.reference.risk.price_guard import pinned, restart_guard
+from exchange.engine.reference.risk.price_guard import lapsed, restart_guard
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import set_aside
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
@@ -224,7 +224,7 @@ def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
     exits = (row for _, rows in sorted(state.brackets.exits.items()) for row in rows)
     valuation, mark = listing.guard.valuation, listing.supplied.mark.mark_price
     if mark and state.rules_version >= RULES_11:
-        valuation = pinned(listing, mark, is_stale=False)
+        valuation = lapsed(listing, mark)
     return p.Parcel(
         head=[head],
         trail=[TrailRow(number, *trade) for trade in session.trail],

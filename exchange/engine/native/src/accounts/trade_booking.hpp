@@ -212,7 +212,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   r.sell_order_id = sell->order_id;
   r.buy_account_id = buy->account_id;
   r.sell_account_id = sell->account_id;
-  r.currency = s.currencies[l.currency_id];
+  r.currency = l.currency_name;
   if (l.perpetual) [[unlikely]] perp::prepare_sides(s, out, r);
   bool has_fees = false;
   if (s.has_fees_or_guards) {

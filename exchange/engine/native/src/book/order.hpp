@@ -122,6 +122,7 @@ struct alignas(64) Order {
   Ref<Level> level;
   Ref<Extras> own_extras;
 
+  [[gnu::always_inline]] Order() = default;
   const Extras& extras() const { return own_extras ? *own_extras : kNoExtras; }
   const OrderTerms& terms() const { return extras().terms; }
   [[gnu::always_inline]] bool has_terms() const { return own_extras && terms() != kNoTerms; }

@@ -168,6 +168,7 @@ struct Listing {
   uint32_t base_id = 0;     // of a pair's base asset, among the currencies
   uint64_t base_scale = 0;  // its cash units per base unit
   std::string symbol, currency, mic, base_asset, isin;
+  std::string_view currency_name;  // in `State::currencies`, so it outlasts a change of currency
   // By account, what its reduce-only orders cannot execute in this call. It stands for as long as
   // nothing of the account changes: others do not pay for the many orders that it may have.
   std::map<uint32_t, Idle> idle_reducers;

@@ -99,7 +99,10 @@ class IdPages {
       return found != listed.end() && found->at == at ? found->value : 0;
     }
     [[gnu::noinline]] void put_listed(uint32_t at, uint32_t value) {
-      listed.insert(place_of(at), {at, value});
+      if (listed.empty() || listed.back().at < at) [[likely]]  // ids mostly come in order
+        listed.push_back({at, value});
+      else
+        listed.insert(place_of(at), {at, value});
       if (listed.size() > kMany) make_dense();
     }
     void make_dense() {

@@ -64,7 +64,7 @@ class Ref {
   Ref() = default;
   Ref(const Ref&) = delete;
   Ref& operator=(const Ref& other) { return *this = other.get(); }
-  Ref& operator=(T* to) {
+  [[gnu::always_inline]] Ref& operator=(T* to) {
     distance_ = to ? static_cast<int32_t>((reinterpret_cast<intptr_t>(to) - line()) >> kShift) : 0;
     return *this;
   }

@@ -7,7 +7,6 @@ namespace lockstep {
 
 inline OrderTerms change_terms(const Listing& l, const Order* o, const ChangedTerms& c) {
   OrderTerms t = o->terms();
-  if (c == ChangedTerms{}) return t;
   int64_t old_stop = t.stop_price;
   if (c.stop_price) t.stop_price = c.stop_price;
   if (c.trail) t.trail = c.trail;

@@ -14,10 +14,11 @@ struct Replacement {
   int64_t order_qty, price;
   OrderTerms terms;
   const NewOrder* converted = nullptr;  // the order with its new type, time in force or expiry
+  bool changes_terms = false;           // those, or `terms`
 
   bool is_retyped() const { return converted && converted->ord_type != order->ord_type; }
   bool waits() const { return order->is_waiting && (!converted || is_stop(converted->ord_type)); }
-  bool keeps_terms() const { return price == order->price && terms == order->terms() && !converted; }
+  bool keeps_terms() const { return price == order->price && !changes_terms; }
   bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty; }
   bool names_prices() const {
     return command.price || changed.stop_price || changed.trail || changed.peg_offset || changed.peg_limit;
@@ -118,11 +119,13 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     return reject_request(s, out, c, origin, reason, o, true);
   Listing& l = *s.listing(o->instrument_id);
   Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty,
-                c.price ? c.price : o->price, change_terms(l, o, changed)};
+                c.price ? c.price : o->price, o->terms()};
   std::optional<NewOrder> as_new;
-  if (changed.ord_type | changed.time_in_force | changed.expire_ts_ns) [[unlikely]] {
+  if (changed != ChangedTerms{}) [[unlikely]] {
+    r.terms = change_terms(l, o, changed);
     if ((as_new = converted(o, c, changed))) r.converted = &*as_new;
     if (r.is_retyped()) r.price = as_new->price, retype_terms(o, r.terms, changed);
+    r.changes_terms = r.converted || r.terms != o->terms();
   }
   if (Reason reason = refuse_change(s, l, r, origin))
     return reject_request(s, out, c, origin, reason, o, true);
@@ -155,7 +158,7 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     o->price = r.price;
     o->order_qty = r.order_qty;
     o->leaves_qty = r.order_qty - o->cum_qty;
-    if (o->own_extras || r.terms != kNoTerms) s.extras_of(o).set_terms(r.terms);
+    if (r.changes_terms && r.terms != o->terms()) s.extras_of(o).set_terms(r.terms);
     if (!o->price || o->ord_type == OrdType::PEGGED_)
       s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
   });

@@ -13,12 +13,34 @@ inline i128 closable(State& s, uint32_t account_id, const Listing& l, int side) 
   return side == Side::BUY_ ? -held_qty(s, account_id, l) : held_qty(s, account_id, l);
 }
 
+// The margin that closing a quantity releases.
+inline Int256 freed_margin(const AccountLimits& limits, const Listing& l, int side, i128 qty) {
+  Int256 value = at_mark(qty, l.quoted_mark(), l);
+  if (l.underlying || l.guard.valuation.is_stale) return value;
+  return l.is_pair && side == Side::SELL_ ? Int256() : outright(limits, l, kInitial, value, qty);
+}
+
 // Whether a margin account, with a change to its orders, can trade `qty` at a loss.
 inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty, const Int256& loss) {
   const Listing& l = s.at(c.instrument_id);
   Collateral worth = collateral(s, account_id, l.currency_id, c);
-  bool closes = qty <= closable(s, account_id, l, c.side);
-  return in_root(s, loss * l.scale, l.currency_id) <= (closes ? worth.equity : worth.spare(s.account(account_id)->limits));
+  const AccountLimits& limits = s.account(account_id)->limits;
+  Int256 funds = worth.spare(limits) - stale_margin(s, limits, l.currency_id);
+  if (qty <= closable(s, account_id, l, c.side))
+    funds = min(funds + in_root(s, freed_margin(limits, l, c.side, qty), l.currency_id), worth.equity);
+  return in_root(s, loss * l.scale, l.currency_id) <= funds;
+}
+
+[[gnu::noinline]] inline void cap_market_orders(State& s, Listing& l, BookSide& side) {
+  int64_t bound = protection_price(l, side.side);
+  std::vector<Order*> far;
+  for (Order* o = side.market.head; o; o = o->next)
+    if (tighter(side.side, o->cap_price(), bound) != o->cap_price() && s.margin_accounts.contains(o->account_id)) far.push_back(o);
+  for (Order* o : far) {
+    s.withdraw(o);
+    s.extras_of(o).cap_price = bound;
+    s.rest(o);
+  }
 }
 
 [[gnu::noinline]] inline void drop_unfunded_far(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
@@ -37,10 +59,17 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
     auto [qty, loss] = kept[o->account_id];
     qty += o->leaves_qty;
     loss += i128{o->leaves_qty} * std::abs(o->price - mark);
-    if (covers_loss(s, o->account_id, {l.id(), o->side, 0, {}}, qty, loss))
+    if (covers_loss(s, o->account_id, {l.id(), o->side, 0, {}}, qty, loss)) {
       kept[o->account_id] = {qty, loss};
-    else
+    } else if (o->leaves_qty <= closable(s, o->account_id, l, o->side)) {
+      s.withdraw(o);
+      s.set_price(o, protection_price(l, o->side));
+      o->last_ts_ns = s.now_ns();
+      out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
+      s.rest(o);
+    } else {
       cancel(s, out, o, CancelReason::UNFUNDED_);
+    }
   }
 }
 
@@ -69,7 +98,9 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
 // Cancels those that an incoming order of this side and limit (0 = none) could meet.
 inline void drop_unsafe_orders(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
   if (l.perpetual ? !l.supplied.until_ts_ns && s.rules_version >= kRules11 : l.guard.valuation.is_stale) drop_opening(s, out, l, side, limit);
-  if (l.guard.valuation.protection_bp && l.may_meet_far_order(side)) drop_unfunded_far(s, out, l, side, limit);
+  if (!l.guard.valuation.protection_bp) return;
+  if (l.may_meet_far_order(side)) drop_unfunded_far(s, out, l, side, limit);
+  if (l.book.opposite(side).market.head) cap_market_orders(s, l, l.book.opposite(side));
 }
 
 // The same before resting orders trade with each other.

@@ -52,13 +52,13 @@ inline bool carries(State& s, const Listing& l, const PoolWorth& w) {
   return true;
 }
 
-// A round is over. If it left no deficit, the next one gets the whole time again. The markets end
-// together, because a wallet's largest loss can move from one to another.
+// A carried pool has a position there, to which its largest loss may move back.
+inline void keep_wait(Backstop& b) { b.carried = max(b.carried, 1); }
+
+// A round is over. Where it left no deficit, the next one gets the whole time again.
 inline void end_waits(State& s) {
   for (auto& [id, c] : s.perpetuals.contracts)
-    if (c.backstop.carried) return;
-  for (auto& [id, c] : s.perpetuals.contracts)
-    if (c.backstop.until_ns) wait_until(s, c.backstop, 0);
+    if (c.backstop.until_ns && !c.backstop.carried) wait_until(s, c.backstop, 0);
 }
 
 // A failover has emptied the books.

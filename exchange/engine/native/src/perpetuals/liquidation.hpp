@@ -142,7 +142,10 @@ inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
   std::sort(live.begin(), live.end());
   for (auto& [priority, id] : live) {
     bool has_traded = close_in_book(s, out, positions[id], w);
-    if (!has_traded && carries(s, s.at(id), w)) return false;
+    if (!has_traded && carries(s, s.at(id), w)) {
+      for (auto& other : live) keep_wait(s.at(other.second).perpetual->backstop);
+      return false;
+    }
     if (!has_traded && !deleverage(s, out, positions[id], w)) continue;
     note_forced(s, out, positions[id], w);
     if (!worth_of(s, pool).gross) close_pool(s, out, s.at(id), pool);

@@ -11,6 +11,8 @@ namespace lockstep {
   if (v == l.guard.valuation) return;
   s.stale_count += v.is_stale - l.guard.valuation.is_stale;
   out.emit(l.guard.valuation = v);
+  if (!l.pegs.empty()) l.peg_bid = l.peg_ask = -1;  // they are priced again after this command
+  if (!l.pegs.empty() || !l.dark.is_empty()) l.book.mark();
   l.derive_flags();
   s.stakes.mark_may_move(l);
   s.note_quotes(l);
@@ -60,6 +62,9 @@ inline bool is_quoted(Listing& l) {
   return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.width_at(bid);
 }
 
+// The valuation once a supplied mark has ended.
+inline ValuationChanged lapsed(Listing& l, int64_t mark) { return pinned(l, mark, l.phase == Phase::CONTINUOUS_ && !is_quoted(l)); }
+
 // A current index price decides, but a future has a basis.
 inline int64_t near_index(const Listing& l, int64_t price) {
   int64_t index = l.supplied.mark.index_price;
@@ -85,7 +90,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
   l.guard.strays = 0;
   l.guard.scenarios = last.scenarios;
   s.note_quotes(l);
-  if (last.mark_price) publish(s, out, l, pinned(l, last.mark_price, l.phase == Phase::CONTINUOUS_ && !is_quoted(l)));
+  if (last.mark_price) publish(s, out, l, lapsed(l, last.mark_price));
 }
 
 // Timer GUARD_REVIEW: takes one step towards repeated trades or tight quotes.

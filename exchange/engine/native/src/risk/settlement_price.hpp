@@ -19,12 +19,21 @@ struct Settlement {
   return interest;
 }
 
-// The average price at which the open interest was bought.
-inline int64_t entry_price(State& s, const Listing& l) {
-  Int256 interest = open_interest_of(s, l), cost;
-  for (auto& a : s.accounts)
-    if (Line* line = a->find(l.id()); line && line->qty > 0) cost += line->cost;
-  return interest ? static_cast<int64_t>(max(min(perp::quotient(cost, interest * l.scale), kPriceMax), 1).w[0]) : 0;
+// `price`, unless a quarter of all contracts cost far from it: then the largest such entry.
+[[gnu::cold]] inline int64_t far_entry(State& s, const Listing& l, int64_t price) {
+  Int256 total, far;
+  std::pair<u128, int64_t> largest;
+  for (auto& a : s.accounts) {
+    Line* line = a->find(l.id());
+    if (!line || !line->qty) continue;
+    Int256 qty = magnitude(line->qty);
+    auto entry = static_cast<int64_t>(max(min(perp::quotient(abs(line->cost), qty * l.scale), kPriceMax), 1).w[0]);
+    total += qty;
+    if (std::abs(price - entry) <= l.width_at(entry)) continue;
+    far += qty;
+    largest = std::max(largest, {qty.low(), entry});
+  }
+  return far && times(far, 4) >= total ? largest.second : price;
 }
 
 // The average of the fewest last minutes that are not thin, if `price` lags it; else 0.
@@ -47,7 +56,7 @@ inline int64_t entry_price(State& s, const Listing& l) {
   if (s.rules_version < kRules11 || l.guard.is_stated) return {price};
   if (l.supplied.mark.mark_price) return {l.supplied.mark.mark_price};
   int64_t anchor = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
-  if (!anchor && price) anchor = entry_price(s, l);
+  if (!anchor && price) anchor = far_entry(s, l, price);
   auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
   bool may_lag = !v.price && !l.session.auction_close && !l.session.late.empty();
   if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts

@@ -10,9 +10,9 @@ inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
   return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
 }
 
-// The value of such holdings in a currency's pool, less the account's margin rate on them.
+// The value of such holdings in a currency's pool, with `limits` less their initial margin.
 // Options count at least at their strike.
-[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, int64_t bp = 0) {
+[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, const AccountLimits* limits = nullptr) {
   Int256 total;
   if (!s.stale_count) return total;
   uint32_t root = root_of(s, currency);
@@ -20,8 +20,9 @@ inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
     const Listing& l = s.at(line->instrument_id);
     bool is_stale = l.guard.valuation.is_stale || (l.underlying && l.underlying->guard.valuation.is_stale);
     if (!is_stale || root_of(s, l.currency_id) != root) continue;
-    Int256 value = in_root(s, abs(Int256(line->qty)) * std::max(l.quoted_mark(), l.strike()) * l.scale, l.currency_id);
-    total += l.has_own_margin ? value : max(value - share(value, bp), 0);
+    Int256 qty = abs(Int256(line->qty)), value = qty * std::max(l.quoted_mark(), l.strike()) * l.scale;
+    if (limits && !l.underlying) value = max(value - outright(*limits, l, kInitial, value, qty), 0);
+    total += in_root(s, value, l.currency_id);
   }
   for (auto& [asset, link] : asset_links(s).by_asset)
     if (link.pair && link.pair->guard.valuation.is_stale && link.root == root) total += in_root(s, abs(s.balance(account_id, asset)), asset);
@@ -30,7 +31,7 @@ inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
 
 // What such holdings need beyond their initial margin, so that they secure nothing.
 inline Int256 stale_margin(State& s, const AccountLimits& limits, uint32_t currency) {
-  return stale_value(s, limits.account_id, currency, margin_bp(limits, kInitial));
+  return stale_value(s, limits.account_id, currency, &limits);
 }
 
 // The spare margin that rests on current prices; it can be negative.
@@ -38,14 +39,15 @@ inline Int256 free_margin(State& s, const AccountLimits& limits, uint32_t curren
   return collateral(s, limits.account_id, currency).spare(limits) - stale_margin(s, limits, currency);
 }
 
-// Whether only such holdings would cover an order that opens a position.
+// Whether only such holdings would cover a change to the account's orders. A position can have both a
+// stop and a take-profit without that.
 [[gnu::noinline]] inline bool needs_stale_collateral(State& s, const AccountLimits& limits, const Change& c) {
   uint32_t currency = s.at(c.instrument_id).currency_id;
   Int256 doubt = limits.account_type == AccountType::MARGIN_ ? stale_margin(s, limits, currency) : Int256();
-  if (!doubt || c.qty <= 0) return false;
+  if (!doubt) return false;
   i128 held = held_qty(s, limits.account_id, s.at(c.instrument_id));
   i128 open = open_qty(s, limits.account_id, s.line(limits.account_id, c.instrument_id), c.side);
-  if (open + c.qty <= (c.side == Side::BUY_ ? -held : held)) return false;
+  if (open + c.qty <= 2 * (c.side == Side::BUY_ ? -held : held)) return false;
   Int256 spare = collateral(s, limits.account_id, currency, c).spare(limits);
   return !spare.negative() && spare < doubt;
 }

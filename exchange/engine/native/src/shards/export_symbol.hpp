@@ -170,7 +170,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   p.used_ids = used_ids(s, l.id());
   if (s.rules_version >= kRules10) p.earlier_ids = earlier_ids(s, l, orders);
   if (l.supplied.mark.mark_price && s.rules_version >= kRules11)
-    p.valuations.push_back(pinned(l, l.supplied.mark.mark_price, false));
+    p.valuations.push_back(lapsed(l, l.supplied.mark.mark_price));
   else if (l.guard.valuation != ValuationChanged{l.id()})
     p.valuations.push_back(l.guard.valuation);
   if (l.has_margin_terms()) p.margins.push_back(l.margin);
