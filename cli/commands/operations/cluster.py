@@ -184,11 +184,13 @@ def upgrade(app: App, yes: bool, request_id: str | None) -> None:
     """Activate the newest rules version, on a cluster or a single node. Trading goes on.
 
     Refused while a node runs an older build. Afterwards no node can go back to one.
+    With sub-accounts, the home shard is refused until all other shards are upgraded.
 
     \b
     Examples:
       exctl cluster upgrade
     """
+    from cli.commands.operations.upgrade_order import shards_to_upgrade_first
     from exchange.client.cluster_view import rules_of
     from exchange.model.versions.rules_version import NEWEST_RULES
 
@@ -199,6 +201,14 @@ def upgrade(app: App, yes: bool, request_id: str | None) -> None:
             f"NODE_TOO_OLD: cannot activate rules version {NEWEST_RULES}: {', '.join(old)}. "
             "Start every node with the new build first"
         )
+        sys.exit(exit_codes.REFUSED)
+    if problems := app.run(shards_to_upgrade_first):
+        warn(
+            "cannot upgrade the home shard yet: a main account's kill switch and limits would no "
+            "longer reach its sub-accounts on a shard with older rules"
+        )
+        for problem in problems:
+            warn(problem)
         sys.exit(exit_codes.REFUSED)
     if all(node.rules_version < NEWEST_RULES for node in nodes):
         impact = f"rules version {NEWEST_RULES} ends the possibility to go back to an older build"
