@@ -45,6 +45,7 @@ from exchange.services.clearing.assets import (
     exercises,
     fixing,
     option_adjustments,
+    stale_prices,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
 from exchange.services.clearing.books import valuation_price
@@ -180,6 +181,7 @@ class _Command:
             exercises.book(self._books, self._exercised)
         if self._is_ours:
             corporate_actions.advance(self._books)
+        stale_prices.send(self._books)
         if self._is_ours or (self._books.price_waits and self._changes_prices()):
             default.advance(self._books)
 
@@ -191,17 +193,16 @@ class _Command:
         """Keep what `valuation_price` needs. The event has not been applied yet."""
         books, market = self._books, self._books.market
         match event:
-            case ValuationChanged(instrument_id=key):
-                former_price = market.valuations.get(key, event).price
-                if self._request_id or self._ends_day:
-                    market.moving_until.drop(key)
-                elif former_price and event.low < event.high:
-                    market.moving_until.put(key, books.now_ns + valuation_price.GUARD_REST_NS)
-                market.valuations.put(key, event)
-                valuation_price.set_anchor(books, key, event.price)
+            case ValuationChanged():
+                is_stated = bool(self._request_id) or self._ends_day
+                valuation_price.follow_guard(books, event, is_stated=is_stated)
+                if not (self._is_ours or self._split_unit):
+                    stale_prices.follow(books, event)
             case MarkChanged(mark=mark) if event.until_ts_ns:
                 key = book_id(books, self._shard, mark.instrument_id)
                 valuation_price.set_anchor(books, key, mark.mark_price)
+                if not self._is_ours:
+                    market.stale_prices.drop(key)
             case ev.InstrumentChanged(instrument=new) if not (self._split_unit or self._ends_day):
                 key, price = new.instrument_id, new.reference_price
                 old = market.instruments.get(key)

@@ -123,15 +123,15 @@ def payment_in_shares(
     legs: list[Leg],
     prices: tuple[int, int],
 ) -> list[Leg]:
-    """Legs by which covered writers sell to unfunded holders what pays a call's intrinsic value.
+    """Legs by which covered writers sell to the holders what pays a call's intrinsic value.
 
-    The sale is rounded up to a base unit if the holder can pay for that. Otherwise it is rounded
-    down, and the holder forgoes the rest. `legs` are those of the exercise so far, and `prices`
-    the underlying's and the intrinsic value.
+    The sale is rounded up to a base unit unless the holder is a cash account that cannot pay for
+    that. Then it is rounded down, and the holder forgoes the rest. `legs` are those of the
+    exercise so far, and `prices` the underlying's and the intrinsic value.
     """
     asset = books.market.instruments[option.option.underlying_id]
     spot, gain = prices[0], value_at(option, prices[1])
-    value, size = value_at(asset, spot), int(contract_size(option, asset))
+    value, size = value_at(asset, spot), contract_size(option, asset)
     if asset.asset_class == AssetClass.FUTURE or asset.currency != option.currency or value <= 0:
         return []
     cash = {key: max(_free(books, key, option)[0], 0) for key, qty in in_cash.items() if qty}
@@ -141,12 +141,13 @@ def payment_in_shares(
     sales, holders = [], [key for key in sorted(cash) if in_cash[key] > 0]
     due = {key: in_cash[key] * gain for key in holders}
     for writer in (key for key in sorted(cash) if in_cash[key] < 0 and _is_cash(books, key)):
-        cover = min(-in_cash[writer] * size, max(_free(books, writer, option)[1], 0))
+        cover = min(ceil(-in_cash[writer] * size), max(_free(books, writer, option)[1], 0))
         for holder in holders:
-            lacking = min(-cash[writer], due[holder], cash[holder], cover * value)
+            funds = cash[holder] if _is_cash(books, holder) else cover * value
+            lacking = min(-cash[writer], due[holder], funds, cover * value)
             if lacking <= 0:
                 continue
-            qty = min(-(-lacking // value), cash[holder] // value)
+            qty = min(-(-lacking // value), funds // value)
             paid = max(qty * value, lacking)
             for account, sign in ((holder, 1), (writer, -1)):
                 sales += [

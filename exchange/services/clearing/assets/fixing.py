@@ -9,7 +9,6 @@ from exchange.model.enums import ClosingPriceSource, InstrumentStatus, Phase
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
-from exchange.model.money.valuation import ValuationChanged
 from exchange.services.clearing.assets.exercises import contract_size
 from exchange.services.clearing.assets.options import displayed, given_price, is_right
 from exchange.services.clearing.books import valuation_price
@@ -33,8 +32,9 @@ def fix(books: Books, option: Instrument) -> None:
     )
     is_live = market.instruments[key].status == InstrumentStatus.ACTIVE
     if books.has_rules_11(option) and is_live and not given:
-        source.valuation = market.valuations.get(key, ValuationChanged(key))
+        source.valuation = valuation_price.valuation_of(books, key)
         source.anchor = market.anchors.get(key, valuation_price.NO_ANCHOR)
+        source.guard_path = valuation_price.guard_path(books, key)
     _store(books, option.instrument_id, source)
 
 
@@ -111,7 +111,9 @@ def _checked_price(books: Books, option: Instrument, source: FixingSource) -> in
     if source.was_closed and _takes_auction(books, option, source, source.price):
         return source.price
     qty, span = _at_stake(books, option), (source.anchor, source.last_trade)
-    if why := qty and valuation_price.doubt_as_of(books, source.valuation, source.price, qty, span):
+    if why := qty and valuation_price.doubt_as_of(
+        books, source.valuation, source.price, qty, span, path=source.guard_path
+    ):
         books.price_waits.put(
             wait,
             f"the expiry of {option.symbol} waits, as {why}; state it with `exctl clearing "

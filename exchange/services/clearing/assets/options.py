@@ -132,9 +132,12 @@ def _pays_cash(books: Books, option: Instrument) -> bool:
     return (
         books.rules.of(option).cash_settled
         or exercises.contract_size(option, asset).denominator > 1
-        or asset.status == InstrumentStatus.RETIRED
-        or 0 < asset.expiry_ts_ns <= books.now_ns
+        or _has_ended(books, asset)
     )
+
+
+def _has_ended(books: Books, asset: Instrument) -> bool:
+    return asset.status == InstrumentStatus.RETIRED or 0 < asset.expiry_ts_ns <= books.now_ns
 
 
 def intrinsic(option: Instrument, spot: Fraction) -> Fraction:
@@ -166,7 +169,7 @@ def _exercise(
     bought = {account: direction * qty * int(size) for account, qty in closed.items()}
     legs = purchase(option, {account: -qty for account, qty in in_cash.items()}, payoff)
     legs += purchase(option, closed, 0) + exercises.delivery(asset, bought, strike)
-    if books.has_rules_11(option) and not _pays_cash(books, option) and spot and direction < 0:
+    if books.has_rules_11(option) and not _has_ended(books, asset) and spot and direction < 0:
         price = round(spot * 10**asset.price_decimals)
         legs += exercises.payment_in_shares(books, option, in_cash, legs, (price, payoff))
     books.post("exercise", option.symbol, legs)

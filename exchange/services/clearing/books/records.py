@@ -58,6 +58,7 @@ class FixingSource(msgspec.Struct):
         was_closed: the underlying was closed at expiry, so `price` is its closing price.
         auction: the price of a closing auction since, which takes precedence.
         valuation, anchor: what `price` is held to and checked against; None if it is not.
+        guard_path: the guard prices up to expiry, which show whether they lagged the trades.
     """
 
     underlying: int
@@ -70,6 +71,7 @@ class FixingSource(msgspec.Struct):
     auction: int = 0
     valuation: ValuationChanged | None = None
     anchor: StatedPrice | None = None
+    guard_path: tuple[StatedPrice, ...] = ()
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):

@@ -6,11 +6,18 @@ from collections import Counter
 from collections.abc import Container
 from fractions import Fraction
 
+from msgspec.structs import replace
+
 from exchange.engine.reference.risk.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import InstrumentStatus
+from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.instrument import Instrument
-from exchange.model.money.valuation import GUARD_REVIEW_NS, THIN_VOLUME, ValuationChanged
+from exchange.model.money.valuation import (
+    GUARD_REVIEW_NS,
+    GUARD_STEPS,
+    THIN_VOLUME,
+    ValuationChanged,
+)
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
@@ -20,7 +27,20 @@ TRADES_MAX = 10_000
 """How many of the last trades are weighed. If all of them together are thin, the anchor decides."""
 GUARD_REST_NS = 3 * GUARD_REVIEW_NS
 """A guard price that has taken no step for so long has reached the market."""
+GUARD_PATH_MAX = 100
+"""How many steps of a guard price are kept. Trades before them are not weighed."""
+LAG_STEPS = 2
+"""A guard price has reached a trade once it has been within so many steps of it."""
 NO_ANCHOR = StatedPrice(0, 0)
+
+
+def valuation_of(books: Books, key: int) -> ValuationChanged:
+    """The engine's guard price, or the stale price that it is yet to get after an ex-date."""
+    valuation = books.market.valuations.get(key, ValuationChanged(key))
+    price, _ = books.market.stale_prices.get(key, (0, False))
+    if not price:
+        return valuation
+    return replace(valuation, price=price, low=price, high=price, is_stale=1)
 
 
 def add_listing(books: Books, state: State, key: int) -> Listing:
@@ -30,7 +50,7 @@ def add_listing(books: Books, state: State, key: int) -> Listing:
     listing.last_price, listing.session.has_traded = market.marks.get(key, 0), key in market.marks
     listing.margin = market.margin_terms.get(key, listing.margin)
     listing.supplied = market.supplied.get(key, listing.supplied)
-    listing.guard.valuation = market.valuations.get(key, listing.guard.valuation)
+    listing.guard.valuation = valuation_of(books, key)
     return listing
 
 
@@ -64,17 +84,24 @@ def open_interest(books: Books, instrument: Instrument) -> int:
 def doubt(books: Books, instrument: Instrument, qty: int) -> str:
     """Why nothing may be paid on a quantity at `price_of`; "" if it may."""
     market, key = books.market, instrument.instrument_id
-    supplied = market.supplied.get(key)
+    supplied = None if key in market.stale_prices else market.supplied.get(key)
     is_checked = books.has_rules_11(instrument) and instrument.status == InstrumentStatus.ACTIVE
     if not (qty and is_checked) or (supplied and supplied.mark.mark_price):
         return ""
-    valuation = market.valuations.get(key, ValuationChanged(key))
+    valuation = valuation_of(books, key)
     span = market.anchors.get(key, NO_ANCHOR), books.head.last_trade
-    return doubt_as_of(books, valuation, market.marks.get(key, 0), abs(qty), span)
+    price, path = market.marks.get(key, 0), guard_path(books, key)
+    return doubt_as_of(books, valuation, price, abs(qty), span, path=path)
 
 
 def doubt_as_of(
-    books: Books, valuation: ValuationChanged, price: int, qty: int, span: tuple[StatedPrice, int]
+    books: Books,
+    valuation: ValuationChanged,
+    price: int,
+    qty: int,
+    span: tuple[StatedPrice, int],
+    *,
+    path: tuple[StatedPrice, ...],
 ) -> str:
     """The same for a price that was not supplied. `span` is the anchor and last trade then."""
     instrument = books.market.instruments[valuation.instrument_id]
@@ -82,7 +109,10 @@ def doubt_as_of(
     what = f"the price {shown(valuation.held(price))} of {instrument.symbol}"
     if valuation.is_stale or valuation.withheld_price:
         return f"{what} is {'stale' if valuation.is_stale else 'withheld'}"
-    if valuation.price or not price:
+    if valuation.price:
+        ahead = _unreached(books, valuation, qty, path, span[1])
+        return f"{what} lags behind trades at {shown(ahead)}" if ahead else ""
+    if not price:
         return ""
     supported = _supported(books, valuation.instrument_id, price, qty, span)
     return "" if supported == price else f"{what} rests on thin trades far from {shown(supported)}"
@@ -102,10 +132,59 @@ def _supported(books: Books, key: int, price: int, qty: int, span: tuple[StatedP
     return anchor.price if anchor.price and is_far(anchor.price) else price
 
 
+def guard_path(books: Books, key: int) -> tuple[StatedPrice, ...]:
+    """The guard prices since the last stated one; none while an index price decides (R19.2)."""
+    market = books.market
+    supplied, anchor = market.supplied.get(key), market.anchors.get(key)
+    has_index = supplied and supplied.mark.index_price
+    derivatives = AssetClass.FUTURE, AssetClass.OPTION
+    if anchor is None or (has_index and market.instruments[key].asset_class not in derivatives):
+        return ()
+    return *market.former_guards.get(key, ()), anchor
+
+
+def _unreached(
+    books: Books, valuation: ValuationChanged, qty: int, path: tuple[StatedPrice, ...], through: int
+) -> int:
+    """The price of the newest trades that are not thin; 0 if the guard has reached them.
+
+    It may have moved on since: quotes lead it away from old trades.
+    """
+    if not path:
+        return 0
+    key, low, high = valuation.instrument_id, valuation.price, valuation.price
+    listing, volumes, left = _listing(books, key), Counter[bool](), TRADES_MAX
+    instrument = listing.instrument
+    reach = LAG_STEPS * max(width_at(listing, low) // GUARD_STEPS, instrument.tick_at(low))
+    for guard in reversed(path):
+        low, high = min(low, guard.price), max(high, guard.price)
+        trades = books.history.last_trades(key, guard.after_trade, through, left)
+        for price, size in trades:
+            volumes[far := not low - reach <= price <= high + reach] += size
+            if volumes[far] * THIN_VOLUME >= qty and volumes[far] > instrument.lot_size:
+                return price if far else 0
+        through, left = guard.after_trade, left - len(trades)
+    return 0
+
+
+def follow_guard(books: Books, event: ValuationChanged, *, is_stated: bool) -> None:
+    """Note a new guard price. A step towards the market keeps the path that led to it."""
+    market, key = books.market, event.instrument_id
+    former, path = market.valuations.get(key, event), guard_path(books, key)
+    market.valuations.put(key, event)
+    set_anchor(books, key, event.price)
+    if is_stated:
+        market.moving_until.drop(key)
+    elif former.price and event.low < event.high:
+        market.moving_until.put(key, books.now_ns + GUARD_REST_NS)
+        market.former_guards.put(key, path[-GUARD_PATH_MAX:])
+
+
 def set_anchor(books: Books, key: int, price: int) -> None:
     """Note a price that did not come from trades alone."""
     if price:
         books.market.anchors.put(key, StatedPrice(price, books.head.last_trade))
+        books.market.former_guards.drop(key)
 
 
 def convert_anchor(books: Books, instrument: Instrument, factor: Fraction) -> None:

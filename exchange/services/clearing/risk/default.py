@@ -60,7 +60,7 @@ def advance(books: Books) -> None:
 
 
 def fall_due(books: Books) -> None:
-    """Try again the close-outs that have waited for a guard price to rest."""
+    """Try again the close-outs that have waited for a guard price to reach the market."""
     if due := [member for member, at_ns in books.close_outs_due.items() if at_ns <= books.now_ns]:
         books.close_outs_due.drop(*due)
         advance(books)
@@ -75,9 +75,13 @@ def _has_prices(books: Books, member: int) -> bool:
     for instrument, qty in _priced(books, member):
         why = valuation_price.doubt(books, instrument, qty)
         rests_ns = books.market.moving_until.get(instrument.instrument_id, 0)
+        guard = valuation_price.valuation_of(books, instrument.instrument_id)
         if qty and not why and rests_ns > books.now_ns:
             why = f"the price of {instrument.symbol} is still following the market"
             books.close_outs_due.put(member, rests_ns)
+        elif why and guard.price and not (guard.is_stale or guard.withheld_price):
+            # Trades may return to the guard price, which no event reports.
+            books.close_outs_due.put(member, books.now_ns + valuation_price.GUARD_REST_NS)
         if why:
             books.price_waits.put(
                 ("default", member),

@@ -7,7 +7,9 @@ import pytest
 from exchange.client import ClientError
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import CLEARING_PROGRESS
-from tests.exchange.services.clearing.rig import january, set_clock
+from exchange.model.versions.rules_version import RULES_10
+from exchange.node.market.active_rules import ActiveRules
+from tests.exchange.services.clearing.rig import january, open_desk, set_clock
 from tests.exchange.services.clearing.test_risk_model import account, money, owed
 from tests.service_rig import refusal
 from tests.waiting import eventually
@@ -73,6 +75,60 @@ async def test_proceeds_that_clearing_has_not_seen_cannot_be_withdrawn(desk):
     records = desk.venue.context("clearing").records
     await eventually(lambda: not records.get(CLEARING_PROGRESS, "held_through"))
     await desk.cash("bob", "-1000")
+
+
+@pytest.mark.parametrize(
+    ("kind", "terms", "price", "held"),
+    [
+        ("split", {"ratio": "2:1"}, 50, {"ABC": "20"}),
+        (
+            "cash_dividend",
+            {"amount": "1", "pay_date": "2040-01-12"},
+            99,
+            {"ABC": "10", "USD": "10"},
+        ),
+    ],
+)
+async def test_an_action_announced_under_rules_10_is_held_after_the_upgrade(
+    tmp_path, monkeypatch, *, kind, terms, price, held
+):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_10)
+    async with open_desk(tmp_path, edition=None) as desk:
+        await desk.shares("bob", "ABC", 10)
+        await desk.announce("ABC", kind, 10, **terms)
+        assert (await desk.admin.upgrade_rules()).changed
+        await desk.idle()
+        await desk.venue.stop("clearing")
+        set_clock(desk.path, january(10))
+        assert await bid(desk, "ABC", "100") == R.INSTRUMENT_HALTED
+        await restart(desk)
+        assert not await bid(desk, "ABC", str(price))
+        assert (await desk.admin.get_instrument("ABC")).reference_price == price * 10**9
+        await desk.go(12)
+        assert await desk.balances("bob") == held
+
+
+@pytest.mark.parametrize("loses_a_trade", [False, True])
+async def test_settled_cash_can_be_withdrawn_after_a_fork_without_a_new_trade(desk, loses_a_trade):
+    await desk.cash("bob", "50")
+    await desk.configure(hold_unsettled=True)
+    await desk.trade("alice bob 10 ABC 100")
+
+    def held_through():
+        record = desk.venue.context("clearing").records.get(CLEARING_PROGRESS, "held_through")
+        return int(record.value) if record else 0
+
+    await eventually(lambda: held_through() == 1)
+    point = desk.venue.fork_point()
+    if loses_a_trade:
+        await desk.trade("alice bob 5 ABC 100")
+        await eventually(lambda: held_through() == 2)
+    await desk.venue.fork(point)
+    await desk.venue.rewound()
+    await eventually(lambda: held_through() > 2)  # trade ids have jumped
+    assert await refusal(desk.cash("bob", "-51")) == "INSUFFICIENT_BALANCE"
+    await desk.cash("bob", "-50")
+    assert await money(desk, "bob", "cash withdrawable") == "1000 0"
 
 
 @pytest.mark.parametrize(("coupon_day", "left"), [(13, "1.33"), (11, "31")])

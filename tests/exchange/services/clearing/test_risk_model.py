@@ -222,16 +222,21 @@ async def test_members_are_told_of_forced_orders_and_runaway_limits(tmp_path, mo
 
 
 @pytest.mark.parametrize(
-    ("deposit", "holder", "writer"),
+    ("kind", "is_cash_settled", "deposit", "holder", "writer"),
     [
-        ("101", {"ABC": "13", "USD": "61"}, {"ABC": "87", "USD": "40"}),
-        ("1", {"ABC": "12", "USD": "1"}, {"ABC": "88"}),
+        ("cash", True, "101", {"ABC": "13", "USD": "61"}, {"ABC": "87", "USD": "40"}),
+        ("margin", True, "1", {"ABC": "13", "USD": "-39"}, {"ABC": "87", "USD": "40"}),
+        ("cash", False, "101", {"ABC": "13", "USD": "61"}, {"ABC": "87", "USD": "40"}),
+        ("cash", False, "1", {"ABC": "12", "USD": "1"}, {"ABC": "88"}),
     ],
 )
-async def test_a_covered_writer_without_cash_pays_in_shares(desk, deposit, holder, writer):
+async def test_a_covered_writer_without_cash_pays_in_shares(
+    desk, *, kind, is_cash_settled, deposit, holder, writer
+):
     """The call is worth 1,300, and its writer has only the premium of 1."""
     await desk.option("C", "90", expiry_time=january(9, 21))
-    await account(desk, "alice", "cash", deposit)
+    await desk.configure(instruments={"C": {"cash_settled": is_cash_settled}})
+    await account(desk, "alice", kind, deposit)
     await account(desk, "bob", "cash", "1")
     await desk.shares("bob", "ABC", 100)
     await desk.trade("alice bob 1 C 0.01")
