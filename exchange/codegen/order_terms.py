@@ -30,7 +30,7 @@ tif timeout token_file trigger type units"""
 _OTHER_FIELDS = """account average_price cancel_reason client_order_id created_at detail expires_at
 filled_quantity fills first_order_id forced order_id order_type price quantity reject_reason
 remaining_quantity self_trade_prevention side status symbol time_in_force trail_basis_points
-updated_at"""
+triggered updated_at"""
 _OTHER_TAGS: set[str | int] = {
     *map(int, Tag),
     *(flag.fix for flag in FLAGS if flag.since < RULES_11),

@@ -179,7 +179,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.INVALID_EXPIRE_TIME: "GTD, and only GTD, needs an expire time in the future",
     RejectReason.INVALID_COMBINATION: "these order instructions cannot be combined",
     RejectReason.POST_ONLY_WOULD_TAKE: "the post-only order would trade on entry",
-    RejectReason.DUPLICATE_CL_ORD_ID: "this cl_ord_id was used before with other content",
+    RejectReason.DUPLICATE_CL_ORD_ID: "this cl_ord_id was used before with other content; a "
+    "corrected order or list needs new ids",
     RejectReason.UNKNOWN_ORDER: "the member has no such order",
     RejectReason.TOO_LATE: "the order is already filled, canceled, expired or rejected",
     RejectReason.NOTHING_TO_REPLACE: "the replace changes nothing",
@@ -196,7 +197,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.INVALID_MIN_QTY: "min_qty: a lot multiple up to order_qty, with IOC only",
     RejectReason.UNKNOWN_LINKED_ORDER: "the order to link to is not a live order of the member",
     RejectReason.LINKED_ORDER_NOT_ALLOWED: "an OCO pair must share one account and instrument",
-    RejectReason.REDUCE_ONLY_WOULD_INCREASE: "the reduce-only order is larger than the position",
+    RejectReason.REDUCE_ONLY_WOULD_INCREASE: "the reduce-only order is larger than the position, "
+    "or is for a spot pair, which takes no such flag",
     RejectReason.TOO_MANY_CONTINGENT_ORDERS: "the account has 100 contingent orders; cancel one",
     RejectReason.DARK_BOOK_NOT_OPEN: "the instrument has no open dark book",
     RejectReason.BELOW_MIN_BLOCK_QTY: "the dark order is below the minimum block size",
@@ -204,7 +206,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.BELOW_MIN_ORDER_QTY: "order_qty is below the instrument's minimum",
     RejectReason.ABOVE_MAX_ORDER_QTY: "order_qty is above the account's or instrument's maximum",
     RejectReason.ABOVE_MAX_ORDER_NOTIONAL: "order value exceeds the account or instrument maximum",
-    RejectReason.PRICE_OUT_OF_BAND: "the price is outside the static band",
+    RejectReason.PRICE_OUT_OF_BAND: "the price is outside the allowed band",
     RejectReason.EXCHANGE_CLOSED: "the instrument is closed",
     RejectReason.INSTRUMENT_HALTED: "the instrument is halted: cancel, or replace to reduce",
     RejectReason.PHASE_NOT_SUPPORTED: "this engine version does not support the phase",
@@ -283,8 +285,9 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.ORDER_LIST_REJECTED: "another order of its list was rejected",
     RejectReason.ORD_TYPE_NOT_CHANGEABLE: "an order that is not pegged can become LIMIT or MARKET, "
     "and a waiting stop also another stop that does not trail; cancel and enter any other",
-    RejectReason.INVALID_BRACKET: "an exit is a plain resting limit or stop with its entry's "
-    "account and symbol and at most its quantity, on the other side, linked only to another exit",
+    RejectReason.INVALID_BRACKET: "an exit cannot be or become a market order: it is a plain "
+    "resting limit or stop opposite its entry, no larger, with the same account and symbol, linked "
+    "only to another exit",
     RejectReason.ORDER_SUSPENDED: "an exit cannot be replaced before its entry fills; cancel it",
     RejectReason.BELOW_MIN_ORDER_NOTIONAL: "the order's value is below min_order_notional",
     RejectReason.SHORT_SALE_NOT_MARKED: "a sale beyond the position needs the short-sale mark "

@@ -13,6 +13,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.directory import Directory
 from exchange.rpc.access.permissions import Permission, denied
+from exchange.rpc.access.sub_accounts import sub_account_hint
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
 
@@ -117,7 +118,8 @@ def _pin(message: Any, call: Call) -> None:
     if not hasattr(message, "account"):
         raise denied(f"this call covers the whole member, and you are limited to account {own!r}")
     if message.account not in {"", own}:
-        raise ClientFault("NOT_YOURS", f"you are limited to account {own!r}")
+        hint = sub_account_hint(own, message.account)
+        raise ClientFault("NOT_YOURS", f"you are limited to account {own!r}{hint}")
     message.account = own
 
 

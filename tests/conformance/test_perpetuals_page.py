@@ -95,3 +95,21 @@ async def test_a_trader_funds_a_wallet_opens_a_position_and_is_liquidated(tmp_pa
             )
             await expect(figure(page, "Available in wallet")).to_have_text("0.00 USD")
             await expect(figure(page, "Account value")).to_have_text("4,885.55 USD")
+
+
+async def test_a_stop_loss_watches_the_mark_and_shows_that_it_has_triggered(tmp_path):
+    async with web_venue(tmp_path, edition="0.3") as rig:
+        await prepare(rig.admin)
+        await set_index(rig.admin, "100")
+        await rig.client("alice").move_margin(PERP, "1000")
+        await rig.client("bob").submit_order(PERP, "sell", 10, "100")
+        async with console(rig.url, (await rig.http("alice")).token) as page:
+            await page.get_by_role("link", name=PERP).click()
+            await expect(figure(page, "Mark")).to_have_text("100.00")
+            await page.get_by_label("Add exits").check()
+            await fill(page, {"Quantity": "10", "Limit price": "100", "Stop loss": "97"})
+            await click(page, f"Buy {PERP}")
+            await expect(page.get_by_text("On mark")).to_be_visible()
+            await set_index(rig.admin, "96")
+            await expect(page.get_by_text("stop triggered, limit")).to_be_visible()
+            await expect(page.get_by_text("Triggered, rests at its price")).to_be_visible()

@@ -107,7 +107,7 @@ def show(app: App, member: str | None) -> None:
 @click.option("--limit", type=Whole(0), default=100, help="Maximum rows; 0 = all.")
 @with_app
 def notices(app: App, member: str | None, limit: int) -> None:
-    """Show recent warnings, trips and forced liquidations. The audit trail has all of them.
+    """Show recent warnings, trips, liquidations and deleveraging. The audit trail has them all.
 
     \b
     Example:

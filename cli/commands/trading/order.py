@@ -12,6 +12,7 @@ import click
 
 from cli.commands.trading import order_history
 from cli.commands.trading.algo import submit_routed
+from cli.commands.trading.list_checks import check_links, check_prices
 from cli.commands.trading.order_terms import (
     changed_terms_options,
     instructions_of,
@@ -159,17 +160,23 @@ def submit_list(
     """Submit an OCO pair, or an entry and its exits: all are accepted, or none.
 
     Each of the two or three ORDERS is what follows the symbol in `order submit`, in quotes. A
-    retry is safe if each has a --cl-ord-id.
+    retry is safe if each has a --cl-ord-id; a corrected list needs new ids. Each exit names the
+    entry with --parent, and a second exit names the first with --oco.
 
     \b
     Examples:
       exctl order submit-list --member alice ABC "buy 10 99 --cl-ord-id e" "sell 10 105 --parent e"
       exctl order submit-list --member alice ABC "buy 10 98 --cl-ord-id o" "sell 10 106 --oco o"
+      exctl order submit-list --member alice ABC "buy 10 99 --cl-ord-id in" \\
+        "sell 10 --type stop --stop 95 --parent in --cl-ord-id loss" \\
+        "sell 10 105 --parent in --oco loss --cl-ord-id profit"
     """
     parsed = [_listed_order(symbol, text) for text in orders]
 
     async def work(client: AsyncClient) -> tuple[Scales, OrderOutcome]:
         listed = [await client.prepare_order(account=account, **one) for one in parsed]
+        check_links(listed)
+        check_prices(listed, (await client.price_scale(symbol)).text)
         outcome = await client.submit_order_list(listed)
         await _explain(app, client, outcome, member)
         return await _scales(app, client, outcome.reports), outcome
@@ -435,6 +442,11 @@ async def _explain(
     reason = enum_name(report, "reject_reason").upper()
     typed = {**click.get_current_context().params, "caller": member or app.connection.member}
     hint = await name_hint(app.connection, reason, typed)
+    if (
+        reason == "REDUCE_ONLY_WOULD_INCREASE"
+        and (await client.get_instrument(report.symbol)).base_asset
+    ):
+        hint = f"{report.symbol} is a spot pair, which takes no --reduce-only; leave it out"
     text = hint or OPTION_HINTS.get(reason) or await explain_rejection(client, report)
     warn(f"{reason}: {text}")
 

@@ -1,4 +1,4 @@
-"""Runaway alerts, margin warnings and liquidations in words, for the member and for operators."""
+"""Runaway alerts, margin warnings and forced trades in words, for the member and for operators."""
 
 from __future__ import annotations
 
@@ -13,10 +13,13 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import KillScope
+from exchange.model.event import Trade
 from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.perpetual import MarginWarning
 from exchange.model.notation.decimals import decimal_text
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders import forced
 from exchange.model.units import CASH_DECIMALS, NS_PER_S
 
 log = logging.getLogger("lockstep.node")
@@ -29,9 +32,10 @@ ALARM_NS = 60 * NS_PER_S
 """How long a runaway warning keeps the operators' alarm raised."""
 
 WARNING, TRIP, LIQUIDATION = "runaway_warning", "runaway_trip", "liquidation"
-MARGIN_WARNING = "margin_warning"
+MARGIN_WARNING, DELEVERAGING = "margin_warning", "deleveraging"
 
 _NOTICED = kinds_of(RunawayAlert, LiquidationOrdered, MarginWarning)
+_WITH_TRADES = kinds_of(RunawayAlert, LiquidationOrdered, MarginWarning, Trade)
 
 
 class RiskNotice(NamedTuple):
@@ -78,6 +82,23 @@ def _warning_notice(event: MarginWarning, seq: int, ts_ns: int, directory: Direc
     return RiskNotice(seq, ts_ns, MARGIN_WARNING, *whose, alert.text, alert.data["symbol"])
 
 
+def _deleveraging_notice(
+    trade: Trade, seq: int, ts_ns: int, directory: Directory
+) -> RiskNotice | None:
+    buys = trade.buy.source == forced.DELEVERAGING
+    order, listed = trade.buy if buys else trade.sell, directory.instrument(trade.instrument_id)
+    if order.source != forced.DELEVERAGING or listed is None:
+        return None
+    text = (
+        f"the venue {'bought' if buys else 'sold'} {decimal_text(trade.qty, listed.qty_decimals)} "
+        f"{listed.symbol} at {PriceScale.of(listed).text(trade.price)}: the market could not take "
+        "another account's bankrupt position"
+    )
+    names = directory.target_names(KillScope.ACCOUNT, order.account_id)
+    whose = (order.member_id, order.account_id, *names)
+    return RiskNotice(seq, ts_ns, DELEVERAGING, *whose, text, listed.symbol, order.order_id)
+
+
 def _alert_text(alert: RunawayAlert) -> str:
     measure = RunawayMeasure(alert.measure)
     figures = f"{alert.value} of {alert.limit}"
@@ -105,18 +126,23 @@ class RiskNotices:
         """Fold one batch."""
         if not batch.kinds & _NOTICED.mask:
             return
-        for seq, _, event in batch.of_kinds(_NOTICED):
-            if isinstance(event, MarginWarning):
-                notice = _warning_notice(event, seq, batch.head.ts_ns, self._directory)
-                self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
+        for seq, _, event in batch.of_kinds(_WITH_TRADES):
+            if isinstance(event, Trade):  # a deleveraging shares the batch of its liquidation
+                if found := _deleveraging_notice(event, seq, batch.head.ts_ns, self._directory):
+                    self._keep(found)
+            elif isinstance(event, MarginWarning):
+                self._keep(_warning_notice(event, seq, batch.head.ts_ns, self._directory))
             elif isinstance(event, RunawayAlert | LiquidationOrdered):
                 notice = risk_notice(event, seq, batch.head.ts_ns, self._directory)
-                self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
+                self._keep(notice)
                 known = self._alarming.get(_target(notice))
                 is_tripped = known and self._is_tripped(known)
                 if notice.kind == TRIP or (notice.kind == WARNING and not is_tripped):
                     self._alarming[_target(notice)] = notice
                 self._log(notice)
+
+    def _keep(self, notice: RiskNotice) -> None:
+        self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
 
     def _log(self, notice: RiskNotice) -> None:
         second, count = self._logged

@@ -42,6 +42,9 @@ DEFAULTS: Final = {
     "venue_wide_limits": Default(
         _FROM_04, "shards divide credit limits, order rates and runaway limits among them"
     ),
+    "list_stops_on_mark": Default(
+        _FROM_04, "in a perpetual, the stop of a REST bracket or OCO watches the mark"
+    ),
     "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
     "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),
     "binance_checks_stops": Default(

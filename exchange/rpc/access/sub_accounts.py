@@ -23,6 +23,13 @@ def sub_accounts(records: Records, member: str, account: str) -> list[str]:
     return records.decoded(SUB_ACCOUNTS, f"{member}/{account}", list[str]) or []
 
 
+def sub_account_hint(own: str, named: str) -> str:
+    """The end of the refusal for a caller that names a sub-account of its account, else ""."""
+    if not named.startswith(f"{own}."):
+        return ""
+    return '; for a sub-account, choose "Use" on the Accounts page, then create a key for it'
+
+
 def main_account(records: Records, member: str, account: str) -> str:
     """The main account of a sub-account; any other account's own name."""
     main = account.rpartition(".")[0]

@@ -65,13 +65,15 @@ async def consolidate(ctx: Context[Config]) -> None:
         trades, tape.unstored = tape.unstored, []
         await history.add(trades, [(tape.advance(), key, row) for key, row in samples if row])
         for status in map(Feed.status, feeds):
-            ctx.alarm(f"feed {status.name}", status.problem)
+            ctx.alarm(
+                f"feed {status.name}", status.problem and f"feed {status.name}, {status.problem}"
+            )
             for name, gauge in gauges.items():
                 gauge.labels(status.name).set(getattr(status, name, not status.problem))
         for symbol, index in indices.items():
             is_missed = index.price is None and set(index.statuses.values()) != {CLOSED}
             why = ", ".join(f"{venue} is {status}" for venue, status in index.statuses.items())
-            ctx.alarm(f"index {symbol}", f"no price: {why}" if is_missed else "")
+            ctx.alarm(f"index {symbol}", f"{symbol} has no index price: {why}" if is_missed else "")
 
 
 async def _venue(ctx: Context[Config], config: FeedConfig) -> OutsideVenue:

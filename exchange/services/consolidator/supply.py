@@ -79,7 +79,8 @@ class Supplier:
                 if found and found.status == InstrumentStatus.ACTIVE:
                     listed[symbol] = found
                 else:
-                    self._ctx.alarm(f"mark {symbol}", 'not listed; list it or set supply = "none"')
+                    fix = 'list it, remove it from `perpetuals`, or set its supply = "none"'
+                    self._ctx.alarm(f"mark {symbol}", f"{symbol} is not listed; {fix}")
         return listed
 
     async def _follow_splits(self, listed: dict[str, Instrument]) -> None:
@@ -172,7 +173,7 @@ class Supplier:
             units = round(index.price.scaleb(instrument.price_decimals)) + instrument.price_offset
             if not 0 < units <= PRICE_MAX:
                 problem = f"the index {text(index.price)} is outside the instrument's price range"
-        self._ctx.alarm(f"mark {instrument.symbol}", problem)
+        self._ctx.alarm(f"mark {instrument.symbol}", problem and f"{instrument.symbol}: {problem}")
         return 0 if problem else units
 
 

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from exchange.client import AsyncClient
 from exchange.errors import ClientFault, invalid
+from exchange.rpc.access.sub_accounts import sub_account_hint
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
 from exchange.services.runtime.ipc.shared_memory import Counts
 from exchange.services.runtime.peers.margin_feed import MarginFeed
@@ -147,7 +148,11 @@ class Call:
         """The account that is meant. A caller bound to one account gets no other."""
         own, named = self.principal.account, named or self.chosen_account
         if own and named not in {"", own}:
-            raise Problem(403, "NOT_YOURS", f"this key is limited to account {own!r}")
+            raise Problem(
+                403,
+                "NOT_YOURS",
+                f"this key is limited to account {own!r}{sub_account_hint(own, named)}",
+            )
         return named or own
 
     async def require_account(self, member: str, account: str) -> None:

@@ -17,6 +17,7 @@ from exchange.services.web.decoding import Id, Name, Params, View
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import account_views as views
 from exchange.services.web.market import venue_reports
+from exchange.services.web.market.triggered_stops import TriggeredStops
 from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import batches
 from exchange.services.web.websocket import Updates, channel
@@ -60,14 +61,15 @@ async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updat
     start = topic.next_seq or int(params.from_seq or 0)
     if start > INT64_MAX and not call.ctx.is_sharded:
         raise invalid("fromSeq", f"must be at most {INT64_MAX}")
+    stops = TriggeredStops()
     async with topic.client.executions(start, member=member) as stream:
         async for rows in batches(stream):
-            data = [await _execution(call, report) for report in views.new_reports(rows, account)]
+            data = [await _execution(call, row, stops) for row in views.new_reports(rows, account)]
             if data or not rows:
                 yield Update(data, stream.next_seq - 1, [])
 
 
-async def _execution(call: Call, report: ExecutionReport) -> Execution:
+async def _execution(call: Call, report: ExecutionReport, stops: TriggeredStops) -> Execution:
     report = venue_reports.make_unique(call.ctx, report)
     kind = ExecType(report.exec_type).name
     execution = Execution(str(report.exec_id), kind, report.cl_ord_id, detail=report.text)
@@ -76,6 +78,7 @@ async def _execution(call: Call, report: ExecutionReport) -> Execution:
     else:
         market = await call.markets.get(report.symbol)
         execution.order = views.order_view(market, report)
+        execution.order.triggered = stops.follow(report)
         execution.fill = views.fill_view(market, report) if report.trade_id else None
     return execution
 

@@ -23,6 +23,7 @@ from exchange.model.orders import term_table
 from exchange.model.orders.forced import forced_cause
 from exchange.services.web.decoding import View, one_of
 from exchange.services.web.market.generated import ShownTerms
+from exchange.services.web.market.triggered_stops import is_triggered
 from exchange.services.web.market.units import Market, Markets, stamp_text
 
 SideName = Annotated[str, one_of(Side)]
@@ -92,6 +93,9 @@ class Order(ShownTerms):
     detail: str = ""
     first_order_id: str | None = None
     forced: Forced | None = None
+    triggered: Annotated[
+        bool, msgspec.Meta(description="An open stop has triggered, and now rests at `price`.")
+    ] = False
 
 
 class Balance(View):
@@ -129,6 +133,24 @@ class Position(View):
     maintenance_margin: str
 
 
+class LimitsInForce(View):
+    """An account's limits, with those of its main account. One that is not set is left out.
+
+    `maxPosition` and `maxOrderQty` count smallest units, and their `Display` forms shares or coins.
+    """
+
+    credit_limit: str | None = None
+    max_order_notional: str | None = None
+    max_position: str | None = None
+    max_position_display: str | None = None
+    max_order_qty: str | None = None
+    max_order_qty_display: str | None = None
+    retail: bool = False
+    collar_bp: int = 0
+    concentration_bp: int = 0
+    adv_bp: int = 0
+
+
 class Portfolio(View):
     """One account. Without an accountType its orders are not checked against its funds."""
 
@@ -138,6 +160,7 @@ class Portfolio(View):
     balances: list[Balance]
     positions: list[Position]
     reduce_only: bool = False
+    limits: LimitsInForce | None = None
 
 
 @functools.cache
@@ -178,6 +201,7 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
         expires_at=stamp_text(row.expire_time),
         first_order_id=str(row.first_order_id) if row.first_order_id else None,
         forced=forced_cause(row).upper() or None,
+        triggered=is_triggered(row),
     )
     if isinstance(row, messages.Order):
         order.created_at = stamp_text(row.entry_time)
@@ -190,11 +214,15 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
     return order
 
 
-def outcome_view(market: Market, reports: Sequence[messages.ExecutionReport]) -> Order:
+def outcome_view(
+    market: Market, reports: Sequence[messages.ExecutionReport], *, was_triggered: bool = False
+) -> Order:
     """An order after the reports of one command."""
     order = order_view(market, reports[-1])
     order.fills = [fill_view(market, report) for report in reports if report.trade_id]
+    order.triggered = was_triggered
     for report in reports:
+        order.triggered = is_triggered(report, was_triggered=order.triggered)
         if report.HasField("terms"):
             _add_terms(order, market, report.terms)
     return order
@@ -272,7 +300,27 @@ async def portfolio_view(markets: Markets, row: messages.Portfolio) -> Portfolio
         balances=[balance_view(balance) for balance in row.balances],
         positions=[_position(await markets.get(holding.symbol), holding) for holding in held],
         reduce_only=row.reduce_only,
+        limits=_limits(row.limits),
     )
+
+
+def _limits(row: messages.AccountLimits) -> LimitsInForce | None:
+    def amount(value: int | str) -> str | None:
+        return None if value in {0, "", "0"} else str(value)
+
+    limits = LimitsInForce(
+        credit_limit=amount(row.credit_limit),
+        max_order_notional=amount(row.max_order_notional),
+        max_position=amount(row.max_position),
+        max_position_display=amount(row.max_position_display),
+        max_order_qty=amount(row.max_order_qty),
+        max_order_qty_display=amount(row.max_order_qty_display),
+        retail=row.retail,
+        collar_bp=row.collar_bp,
+        concentration_bp=row.concentration_bp,
+        adv_bp=row.adv_bp,
+    )
+    return None if limits == LimitsInForce() else limits
 
 
 def _position(market: Market, row: messages.Holding) -> Position:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from decimal import Decimal
-from typing import ClassVar
+from enum import IntEnum
+from typing import Annotated, ClassVar
 
 from msgspec.structs import replace
 
@@ -12,8 +13,9 @@ from exchange.api.v1.common_pb2 import OrderTerms
 from exchange.client import ClientError
 from exchange.errors import invalid
 from exchange.model.enums import Side
+from exchange.model.venue.editions import default_of
 from exchange.services.runtime import Permission
-from exchange.services.web.decoding import Amount, ClientId, Name, Params, View, choose
+from exchange.services.web.decoding import Amount, ClientId, Name, Params, View, choose, one_of
 from exchange.services.web.gateway import Call
 from exchange.services.web.http.routing import route
 from exchange.services.web.market.account_views import LifetimeName, Order, SideName
@@ -25,6 +27,17 @@ from exchange.services.web.trading import orders
 from exchange.services.web.trading.checks import check_filters
 from exchange.services.web.trading.list_entry import place_list
 from exchange.services.web.trading.lists import Linked, PartlyFailed, records_of
+
+
+class StopTrigger(IntEnum):
+    """The price that the stop of a list watches."""
+
+    TRADE = 1
+    MARK = 2
+    INDEX = 3
+
+
+TriggerName = Annotated[str, one_of(StopTrigger)]
 
 
 class Bracket(NewOrder, frozen=True):
@@ -42,6 +55,7 @@ class Bracket(NewOrder, frozen=True):
     stop_loss_price: Amount | None = None
     stop_loss_limit_price: Amount | None = None
     reduce_only_exits: bool = False
+    stop_trigger: TriggerName | None = None
 
 
 class Oco(Params, frozen=True):
@@ -57,6 +71,7 @@ class Oco(Params, frozen=True):
     reduce_only: bool = False
     account: Name = ""
     client_order_id: ClientId = ""
+    stop_trigger: TriggerName | None = None
 
 
 class OrderList(View):
@@ -78,6 +93,11 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
     )
     if stop is None and (profit is None or limit is not None):
         raise invalid("stopLossPrice", "is required, unless takeProfitPrice is the only exit")
+    if stop is None and params.stop_trigger is not None:
+        raise invalid("stopTrigger", "needs a stopLossPrice")
+    if (params.trigger_on_mark or params.trigger_on_index) and params.stop_price is None:
+        detail = "triggerOnMark and triggerOnIndex apply to the entry; for the exit use stopTrigger"
+        raise Problem(422, "INVALID_COMBINATION", detail)
     if params.quantity is None:
         raise invalid("quantity", "is required, because the exits need one")
     caller, market = await _scope(call, params)
@@ -94,7 +114,7 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
     )
     prices = {"stopLossPrice": stop, "stopLossLimitPrice": limit, "takeProfitPrice": profit}
     legs = [Linked(entry, given_id=params.client_order_id or "")]
-    for command in _stop_and_limit(caller, market, shared, prices):
+    for command in _stop_and_limit(caller, market, shared, prices, params.stop_trigger):
         legs.append(Linked(command, parent=0, other=1 if legs[1:] else None))
     start = params.stop_price if params.price is None else params.price
     if start is None and not await orders.last_use(caller, market.symbol, entry.cl_ord_id):
@@ -128,7 +148,7 @@ async def place_oco(call: Call, params: Oco) -> OrderList:
         "stopLimitPrice": params.stop_limit_price,
         "price": params.price,
     }
-    stop, limit = _stop_and_limit(caller, market, shared, prices)
+    stop, limit = _stop_and_limit(caller, market, shared, prices, params.stop_trigger)
     _check_beyond("price", params.price, params.stop_price, side)
     legs = [Linked(stop, given_id=params.client_order_id), Linked(limit, other=0)]
     return await _place(caller, market, legs, "OCO")
@@ -148,8 +168,21 @@ def _check_beyond(field: str, limit: Decimal | None, other: Decimal | None, side
         raise invalid(field, f"{limit} must be {'above' if side == 'SELL' else 'below'} {other}")
 
 
+def _trigger(caller: Call, market: Market, named: str | None) -> StopTrigger:
+    """A perpetual is liquidated at its mark, which can pass a stop without any trade."""
+    if chosen := choose(StopTrigger, named, "stopTrigger"):
+        return StopTrigger(chosen)
+    terms = caller.ctx.shard_of(market.symbol).directory.perpetual(market.instrument.instrument_id)
+    on_mark = terms and default_of(caller.ctx.home.directory.edition, "list_stops_on_mark")
+    return StopTrigger.MARK if on_mark else StopTrigger.TRADE
+
+
 def _stop_and_limit(
-    caller: Call, market: Market, shared: NewOrder, prices: dict[str, Decimal | None]
+    caller: Call,
+    market: Market,
+    shared: NewOrder,
+    prices: dict[str, Decimal | None],
+    trigger: str | None,
 ) -> list[pb.NewOrder]:
     """`prices` are the stop, its limit and the other order's limit, by their field names.
 
@@ -169,7 +202,17 @@ def _stop_and_limit(
     wanted = []
     if stop is not None:
         kind = "STOP" if stop_limit is None else "STOP_LIMIT"
-        wanted.append(replace(shared, order_type=kind, stop_price=stop, price=stop_limit))
+        watched = _trigger(caller, market, trigger)
+        wanted.append(
+            replace(
+                shared,
+                order_type=kind,
+                stop_price=stop,
+                price=stop_limit,
+                trigger_on_mark=watched is StopTrigger.MARK,
+                trigger_on_index=watched is StopTrigger.INDEX,
+            )
+        )
     if limit is not None:
         wanted.append(replace(shared, price=limit))
     return [order.command(market, caller.account()) for order in wanted]

@@ -26,6 +26,7 @@ from exchange.services.web.market.history_views import goes_by, market_of, recor
 from exchange.services.web.market.order_entry import check_accepted
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.market.routed_orders import parent_request
+from exchange.services.web.market.triggered_stops import is_triggered
 from exchange.services.web.problems import Problem, problem_of, retried_with
 
 
@@ -209,7 +210,7 @@ async def amend_order(call: Call, params: Amendment) -> Order:
         if problem.code in {"UNKNOWN_ORDER", "TOO_LATE"}:  # the engine forgets a finished order
             raise await too_late(call.markets, await _find(call, params.order_id)) from None
         raise
-    return outcome_view(market, reports)
+    return outcome_view(market, reports, was_triggered=is_triggered(order))
 
 
 @route("DELETE", "/orders/{orderId}", Permission.TRADE)

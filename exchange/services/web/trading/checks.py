@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from decimal import Decimal
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -62,11 +63,22 @@ async def check_trigger(
     """Refuse a stop that the market has passed, which the engine would release at once.
 
     The engine compares it with the last price, moved into the spread if it lies outside. For the
-    exit of an `entry`, the market is where that will first trade.
+    exit of an `entry`, the market is where that will first trade. A stop on the mark or the index
+    is compared with that price, unless its entry is a stop, which waits for the price to move.
     """
     if not order.terms.stop_price:
         return
     client = call.ctx.client
+    on_index = order.flags & api.ORDER_FLAG_TRIGGER_ON_INDEX
+    is_supplied = on_index or order.flags & api.ORDER_FLAG_TRIGGER_ON_MARK
+    if is_supplied and not (entry and entry.terms.stop_price):
+        (supplied,) = await client.marks([market.symbol])
+        if watched := supplied.index_price if on_index else supplied.mark_price:
+            price = market.price_units(Decimal(watched), field)
+            where = "the index" if on_index else "the mark"
+            require_untriggered(market, order, (price,), where, field)
+            if not entry:
+                return
     row, book = await asyncio.gather(
         client.get_instrument(market.symbol), client.order_book(market.symbol, depth=1)
     )

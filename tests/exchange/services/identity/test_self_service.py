@@ -296,12 +296,14 @@ async def test_a_sub_account_has_its_own_cash_and_keys_and_follows_the_review(v)
     await v.admin.adjust_cash("alice", v.name, "USD", "1000", reason="wire")
     await move(v.own, v.name, sub := f"{v.name}.bot", "400")
     await v.own.post(f"/me/accounts/{v.name}.taken/session", {}, status=400)
+    assert "for a sub-account" in (await v.own.get(f"/portfolio/{sub}", status=403))["detail"]
     switched = (await v.own.post(f"/me/accounts/{sub}/session", {}))["session"]
     own = await v.http(token=switched["accessToken"])
     assert await cash(own) == {v.name: 600, sub: 400}
     key = await own.post("/api-keys", {"user": v.name, "scopes": ["trade", "operate"]})
     bot = await v.http(token=f"{key['key']}:{key['secret']}")
     assert await cash(bot) == {sub: 400}
+    assert (await bot.get(f"/portfolio/{sub}"))["limits"]["maxOrderNotional"] == "150"
     await move(bot, v.name, sub, "1", 400)
     await bot.order("BUY", "1", "100", account=v.name, status=403)
     await bot.order("BUY", "2", "100", status=422)

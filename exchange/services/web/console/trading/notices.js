@@ -5,12 +5,14 @@ import { forcedLabel } from "./order-terms.js";
 
 const OWN_DOING = ["REQUESTED", "MASS_CANCEL"];
 const AVERAGE_DIGITS = 8;
+const rests = (order) => Boolean(order?.triggered && order.price);
 
 /** A state that both the answer and the stream report is shown once. */
 export function announce(order) {
   const { side, quantity, symbol, status, filledQuantity, averagePrice, cancelReason } = order;
   const lower = (name) => format.words(name).toLowerCase();
   const parts = [
+    rests(order) && `stop triggered, limit ${format.number(order.price)}`,
     status === "NEW" ? "working" : lower(status),
     cancelReason && lower(cancelReason),
     averagePrice &&
@@ -19,16 +21,16 @@ export function announce(order) {
   const forced = forcedLabel(order);
   toast(
     `${forced ? `${forced}. ` : ""}${format.words(side)} ${format.number(quantity)} ${symbol}: ${parts.filter(Boolean).join(", ")}`,
-    cancelReason || forced ? "warn" : "info",
-    order.orderId + status,
+    cancelReason || forced || rests(order) ? "warn" : "info",
+    order.orderId + status + rests(order),
   );
 }
 
-/** Fills, busts, corrections and what the venue has canceled. */
+/** Fills, busts, corrections, triggered stops that rest, and what the venue has canceled. */
 function announceExecution({ order, fill }) {
   if (fill && fill.status !== "EXECUTED")
     toast(`Trade ${fill.tradeId} in ${fill.symbol} was ${fill.status.toLowerCase()}`, "warn");
-  else if (fill || (order?.cancelReason && !OWN_DOING.includes(order.cancelReason)))
+  else if (fill || rests(order) || (order?.cancelReason && !OWN_DOING.includes(order.cancelReason)))
     announce(order);
 }
 

@@ -148,6 +148,8 @@ export function requestOf(entered, desk) {
     if (order.quantity <= 0)
       throw fieldError("cashAmount", `is less than one lot of ${format.number(lotSize)}`);
   }
+  // A perpetual is liquidated at its mark, which can pass a stop without any trade.
+  if (desk.perpetuals.contract && (isOco(order) || order.stopLossPrice)) order.stopTrigger = "MARK";
   if (isOco(order))
     return ["/order-lists/oco", { ...order, orderType: undefined, timeInForce: ocoLifetime }];
   if (!exits) return ["/orders", order];
