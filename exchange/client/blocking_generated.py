@@ -100,6 +100,7 @@ class BlockingCalls(LoopDriven):
     positions = blocking(AsyncClient.positions)
     prepare_order = blocking(AsyncClient.prepare_order)
     prepare_replace = blocking(AsyncClient.prepare_replace)
+    preview_reference_price = blocking(AsyncClient.preview_reference_price)
     price_scale = blocking(AsyncClient.price_scale)
     promote_dr = blocking(AsyncClient.promote_dr)
     put_record = blocking(AsyncClient.put_record)

@@ -46,6 +46,12 @@ async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str
     return figures.get(report.reject_reason, "{}").format(report.text)
 
 
+def lacks_figures(error: ClientError) -> bool:
+    """Whether a debit was refused for its balance, and the engine gave no cause of its own."""
+    is_short = error.reason == R.INSUFFICIENT_BALANCE.name
+    return is_short and not error.message.startswith(_WITH_FIGURES)
+
+
 async def explain_shortfall(
     client: AsyncClient, member: str, account: str, asset: str, amount: Decimal
 ) -> str:

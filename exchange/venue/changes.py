@@ -98,11 +98,13 @@ class Changes:
         self._seen.add(what)
 
 
-def merged(old: M, values: Mapping[str, Any], scale: Scale = UNSCALED) -> M:
+def merged(
+    old: M, values: Mapping[str, Any], scale: Scale = UNSCALED, *, others: Collection[str] = ()
+) -> M:
     """A copy of a message with the file's values on top. Raises FieldError."""
     new = type(old)()
     new.CopyFrom(old)
-    fill(new, values, scale)
+    fill(new, values, scale, others=others)
     return new
 
 

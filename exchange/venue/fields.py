@@ -123,13 +123,23 @@ def words_of(enum: Any) -> dict[str, int]:
     return words | {"none": words.get("none", 0)}
 
 
-def fill(message: Message, values: Mapping[str, Any], scale: Scale = UNSCALED) -> None:
-    """Set the given keys of a message. Raises FieldError with every key that is wrong."""
+def fill(
+    message: Message,
+    values: Mapping[str, Any],
+    scale: Scale = UNSCALED,
+    *,
+    others: Collection[str] = (),
+) -> None:
+    """Set the given keys of a message. Raises FieldError with every key that is wrong.
+
+    `others` are the entry's keys that the caller handles, for the hint on an unknown one.
+    """
     keys, problems = keys_of(message.DESCRIPTOR), {}
     for key, value in values.items():
         try:
             if key not in keys:
-                hint = suggestion(key, keys) or f"; the keys are {', '.join(keys)}"
+                known = dict.fromkeys([*others, *keys])
+                hint = suggestion(key, known) or f"; the keys are {', '.join(known)}"
                 raise ValueError(f"unknown key{hint}")
             _set(message, *keys[key], value, scale)
         except (ValueError, TimeFault) as error:

@@ -51,7 +51,7 @@ def plan_member(changes: Changes, entry: Values) -> None:
     new = merged(old, own)
     changes.update("member", name, old, new, partial(client.update_member, name, new.standing))
     was = state.member_limits.get(name, pb.MemberLimits())
-    now = merged(was, entry)
+    now = merged(was, entry, others=("name", *keys_of(old.DESCRIPTOR)))
     check(lambda: member_limits_of(now, 0), entry)
     changes.update("limits", name, was, now, partial(client.set_member_limits, name, now))
 
@@ -90,7 +90,8 @@ def plan_account(changes: Changes, entry: Values) -> None:
         if limit in entry or f"{limit}_raw" in entry:
             entry = {limit: 0, f"{limit}_raw": 0} | entry
     was = state.account_limits.get(key, pb.AccountLimits())
-    now = state.account_limits[key] = merged(was, entry)
+    others = ("member", "name", "standing", "independent", "reduce_only", "deposits", "positions")
+    now = state.account_limits[key] = merged(was, entry, others=others)
     check(lambda: account_limits_of(now, 0), entry)
     for flag in dump(now, only=("house_add_on", "portfolio_margin")):
         changes.needs_rules_10(flag)

@@ -9,7 +9,7 @@ from exchange.client import messages as pb
 from exchange.client.errors import ignoring
 from exchange.errors import ClientFault
 from exchange.model.enums import AssetClass
-from exchange.model.money.perpetual import PerpetualTerms
+from exchange.model.money.perpetual import DEFAULT_FUND_BUDGET, PerpetualTerms
 from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.translate.perpetuals import AMOUNTS, changed_terms, describe_numbers
 from exchange.venue.changes import Changes, Stage, existing, merged
@@ -28,6 +28,8 @@ def plan_perpetual(changes: Changes, entry: Values) -> None:
     if listed.asset_class != AssetClass.FUTURE.value or is_dated or has_margin:
         fix = 'needs asset_class = "future", and no expiry_time, price_offset or [[margins]]'
         raise FieldError({"symbol": f"{symbol} {fix}"})
+    if str(entry.get("open_interest_cap")).strip().lower() == "none":
+        entry = entry | {"open_interest_cap": 0}
     given = merged(old or pb.PerpetualTerms(), entry)
     for key in (entry.keys() - dump(given).keys()) - {*AMOUNTS, "insurance_account"}:
         raise FieldError({key: "must not be 0 or empty; leave it out to keep its value"})
@@ -36,6 +38,8 @@ def plan_perpetual(changes: Changes, entry: Values) -> None:
     except ClientFault as fault:
         why = fault.message.removeprefix(f"{fault.field}: ")
         raise FieldError({fault.field.removesuffix("_ns"): why}) from fault
+    if "fund_budget" in entry and new.fund_budget == "0":
+        changes.warnings.append(f"{symbol}: fund_budget = 0 means {DEFAULT_FUND_BUDGET}")
     defaults = describe_numbers(PerpetualTerms(0, 0, ()))
     for key in sorted(differences(defaults, new).keys() & _OF_RULES_11):
         changes.needs_rules(RULES_11, key)

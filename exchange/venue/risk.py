@@ -47,7 +47,7 @@ def plan_matching(changes: Changes, entry: Values) -> None:
     if "protection_bp" in entry:
         _plan_protection(changes, listed.symbol, entry.pop("protection_bp"))
     old = changes.state.matching.get(listed.symbol, pb.MatchingRules())
-    new = merged(old, entry)
+    new = merged(old, entry, others=("symbol", "protection_bp"))
     if new.lead_member:
         existing("lead_member", new.lead_member, changes.state.members)
     check(lambda: matching_rules_of(new, instrument_of(listed, ANY_NAME), ANY_NAME), entry)

@@ -51,7 +51,7 @@ def test_a_coin_is_bought_by_amount_held_and_transferred(sh):
 )
 def test_prices_are_typed_and_shown_in_the_instruments_scale(sh, symbol, terms, price, other):
     listed(sh, symbol, f"{terms} --reference-price {price}")
-    assert f"price {other}\n" in sh(f"instrument update {symbol} --reference-price {other}")
+    assert f"price {other}\n" in sh(f"instrument update {symbol} --reference-price {other} --yes")
     sh(f"order submit --member bob --cl-ord-id {symbol} {symbol} sell 5 -- {other}")
     assert f" 5 {price} " in sh(f"order replace --member bob {symbol} --price {price}")
     assert f" 2 {price} " in sh(f"order submit --member alice {symbol} buy 2")

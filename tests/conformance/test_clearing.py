@@ -149,3 +149,25 @@ async def test_the_console_pages_and_a_downloaded_statement(tmp_path):
 async def test_a_quarter_of_real_corporate_actions_reconciles_on_postgresql(tmp_path):
     with postgres() as url:
         await reconcile_quarter(tmp_path, url)
+
+
+async def test_the_console_asks_before_a_far_price(tmp_path):
+    async with open_desk(tmp_path, start=web_venue) as desk:
+        await desk.trade("alice bob 10 ABC 100")
+        await desk.go(12)
+        both = await desk.venue.http("alice", operator="root", scopes=("trade", "operate"))
+        async with console(desk.venue.url, both.token, "clearing") as page:
+            form = page.get_by_role("dialog")
+            await page.get_by_role("button", name="Fails").click()
+            await page.get_by_role("button", name="Compensate").click()
+            await form.get_by_label("Price").fill("150")
+            await form.get_by_role("button", name="Compensate").click()
+            await expect(page.get_by_text("would pay 1500 USD instead of 1000")).to_be_visible()
+            assert not await desk.entries("compensation")
+            await page.get_by_role("button", name="Confirm", exact=True).click()
+            await expect(page.get_by_text("No fails.")).to_be_visible()
+            await page.locator("nav a[href='#/instruments']").click()
+            await page.get_by_role("row", name="ABC equity").get_by_role("button").click()
+            await form.get_by_label("Reference price").fill("10")
+            await form.get_by_role("button", name="Review").click()
+            await expect(page.get_by_text("below the valuation price 100")).to_be_visible()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.api.v1.admin_service_pb2 import KillTarget
+from exchange.client import RefusedError
 from exchange.client.messages import AccountLimits, RunawayLimits
 from exchange.model.reject import RejectReason as R
 from exchange.model.versions.rules_version import RULES_10
@@ -25,6 +26,20 @@ async def test_each_shard_allows_its_share_of_the_credit(tmp_path):
             assert "(1/2 of the limit) with this order needs 1000.00 USD, 500.00 available" in text
         (shown,) = await alice.portfolios()
         assert (shown.limits.credit_limit, shown.credit_share) == ("1000", "500")
+
+
+async def test_a_move_cannot_take_an_account_above_its_share(tmp_path):
+    async with sharded(tmp_path) as v:
+        alice = v.client("alice")
+        await v.admin.set_account_limits("alice", "alice", AccountLimits(credit_limit="10000"))
+        await v.client("bob").submit_order("ABC", "sell", 20, "100")
+        for symbol, qty, price in (("ABC", 45, "100"), ("XYZ", 180, "25")):
+            assert not (await alice.submit_order(symbol, "buy", qty, price)).reject_reason
+        figures = "alice/alice would use 9000 USD of credit on s2, 4500 of it .* 10000 is 5000"
+        with pytest.raises(RefusedError, match=figures):
+            await v.admin.move_symbol("ABC", "s2")
+        await v.admin.set_account_limits("alice", "alice", AccountLimits(credit_limit="18000"))
+        assert (await v.admin.move_symbol("ABC", "s2")).state == "done"
 
 
 async def test_a_trip_at_one_shards_share_stops_all_until_it_is_released(tmp_path):

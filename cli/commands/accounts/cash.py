@@ -212,13 +212,13 @@ def _book(
 ) -> R:
     """Send a booking. If the (member, account, asset, amount) is not there, say what is."""
     from exchange.client import ClientError
-    from exchange.client.rejections import explain_shortfall
+    from exchange.client.rejections import explain_shortfall, lacks_figures
 
     async def work(client: AsyncClient) -> R:
         try:
             return await send(client)
         except ClientError as error:
-            if error.reason == "INSUFFICIENT_BALANCE":
+            if lacks_figures(error):
                 with suppress(ClientError):  # the rejection is reported without figures
                     message = await explain_shortfall(client, *debit)
                     error.fault = replace(error.fault, message=message)

@@ -85,7 +85,7 @@ def release(app: App, /, reason: str, yes: bool, request_id: str | None, **targe
       exctl kill release --member mm1 --reason "fixed and tested"
     """
     scope, covered = _target(**target)
-    confirm(f"releases the kill switch on {scope}: new orders are accepted again", scope, yes=yes)
+    confirm(f"releases the kill switch on {scope}; any other that covers it stays", scope, yes=yes)
 
     async def work(client: AsyncClient) -> None:
         told = await client.release_kill_switch(covered, reason, request_id=request_id)

@@ -7,9 +7,11 @@ from typing import Any
 
 import click
 
-from cli.framework.output import CSV, Columns
+from cli.framework.output import CSV, Columns, warn
 from cli.framework.params import NUMBER, Whole
 from cli.framework.verb import App, Verb, with_app
+from cli.inspection.valuations import valuations
+from exchange.model.venue.findings import some_of
 
 _TOTALS: Columns[Any] = {
     "currency": lambda row: row.currency,
@@ -58,6 +60,10 @@ def risk(app: App, symbols: tuple[str, ...], move: str | None, price: str, limit
         report = app.call("GetRiskReport", marks=[mark], max_pools=limit)
     else:
         report = app.call("GetRiskReport", symbols=symbols, move_bp=_bp(move), max_pools=limit)
+    if stale := [row.symbol for row in app.run(valuations) if row.is_stale]:
+        warn(
+            f"stale prices, which these figures may use: {some_of(stale)}; see `exctl band prices`"
+        )
     if not app.output.is_table:
         app.output.record(report, {})
         return

@@ -44,7 +44,8 @@ def set_limits(
 ) -> None:
     """Change the limits of a member, or of one account. Values that are not given stay.
 
-    There is one set of limits per currency. With shards, each one counts and trips on its own.
+    There is one set of limits per currency. Under edition 0.4 each shard enforces an equal share
+    of them; under earlier editions, each allows the whole.
     After a trip, `exctl kill release` lets the member trade again.
 
     \b
@@ -61,8 +62,10 @@ def set_limits(
         wanted = changed(next(same, blank), limits, clear=clear)
         told = await client.set_runaway_limits(wanted, request_id=request_id)
         app.output.record(told, {"runaway limits of": _target(wanted), "limits": "set"})
-        if (count := len(client.shard_directory.shards)) > 1:
-            warn(f"each of the {count} shards counts and enforces these limits on its own")
+        count = len(client.shard_directory.shards)
+        if count > 1 and (now := await client.runaway_limits(member, account)):
+            part = f"1/{count}" if any(row.HasField("share") for row in now) else "the whole"
+            warn(f"each of the {count} shards allows {part} of these limits")
 
     app.run(work)
 

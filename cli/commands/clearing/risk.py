@@ -8,6 +8,7 @@ import click
 
 from cli.commands.clearing.calls import account_option, change, rows, show
 from cli.framework.confirm import confirm
+from cli.framework.manual_price import ask_about_price, preview_by
 from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.verb import App, Verb, member_option, request_id_option, with_app, yes_option
 
@@ -31,31 +32,45 @@ def fails(app: App, /, **fields: Any) -> None:
 @click.argument("obligation_id", type=Whole(1, 2**63 - 1))
 @click.option("--seller", required=True, metavar="MEMBER", help="Who supplies them.")
 @click.option("--price", type=NUMBER, help="Default: the market price plus the premium.")
+@yes_option
 @request_id_option
 @with_app
-def buy_in(app: App, /, **fields: Any) -> None:
+def buy_in(app: App, /, yes: bool, **fields: Any) -> None:
     """Buy the securities of a failing delivery at the failing member's cost.
+
+    A price more than 5 % from the valuation price shows what it would pay, and needs confirmation.
 
     \b
     Examples:
       exctl clearing buy-in 17 --seller mm1 --price 101.5
     """
+    _check_price(app, fields["obligation_id"], fields["price"], yes=yes)
     change(app, "BuyIn", **fields)
 
 
 @click.command("compensate", cls=Verb)
 @click.argument("obligation_id", type=Whole(1, 2**63 - 1))
 @click.option("--price", type=NUMBER, help="Default: the market price plus the premium.")
+@yes_option
 @request_id_option
 @with_app
-def compensate(app: App, /, **fields: Any) -> None:
+def compensate(app: App, /, yes: bool, **fields: Any) -> None:
     """Replace a failing delivery with cash.
+
+    A price more than 5 % from the valuation price shows what it would pay, and needs confirmation.
 
     \b
     Examples:
       exctl clearing compensate 17
     """
+    _check_price(app, fields["obligation_id"], fields["price"], yes=yes)
     change(app, "CompensateFail", **fields)
+
+
+def _check_price(app: App, obligation_id: int, price: str | None, *, yes: bool) -> None:
+    if price:
+        preview = preview_by("PreviewClearingPrice", obligation_id=obligation_id, price=price)
+        ask_about_price(app, preview, str(obligation_id), yes=yes)
 
 
 @click.command("margin", cls=Verb)

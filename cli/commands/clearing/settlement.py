@@ -11,9 +11,10 @@ from typing import Any
 import click
 
 from cli.commands.clearing.calls import account_option, call, change, rows, show
+from cli.framework.manual_price import ask_about_price, preview_by
 from cli.framework.params import NUMBER, Whole
 from cli.framework.times import DATE
-from cli.framework.verb import App, Verb, member_option, request_id_option, with_app
+from cli.framework.verb import App, Verb, member_option, request_id_option, with_app, yes_option
 
 ADVANCE_DAYS_MAX = 400
 IDLE_WAIT_S = 60
@@ -33,6 +34,7 @@ def status(app: App, /) -> None:
     cells = {name: getattr(found, name) for name in names}
     cells |= {f"{row.account} {row.asset}": row.total for row in found.house_balances}
     cells |= {f"refused {n}": why for n, why in enumerate(found.refused_commands, 1)}
+    cells |= {f"waiting {n}": why for n, why in enumerate(found.waits, 1)}
     app.output.record(found, cells)
 
 
@@ -175,16 +177,21 @@ def _idle_status(app: App) -> Any:
 @click.command("final-price", cls=Verb)
 @click.argument("symbol")
 @click.argument("price", type=NUMBER)
+@yes_option
 @request_id_option
 @with_app
-def final_price(app: App, /, **fields: Any) -> None:
+def final_price(app: App, /, symbol: str, price: str, yes: bool, **fields: Any) -> None:
     """Fix the price at which a future, or an option's underlying, settles at expiry.
+
+    A price more than 5 % from the valuation price shows what it would pay, and needs confirmation.
 
     \b
     Examples:
       exctl clearing final-price ESH7 5012.25
     """
-    change(app, "SetFinalPrice", **fields)
+    preview = preview_by("PreviewClearingPrice", symbol=symbol, price=price)
+    ask_about_price(app, preview, symbol, yes=yes)
+    change(app, "SetFinalPrice", symbol=symbol, price=price, **fields)
 
 
 @click.command("accrued", cls=Verb)

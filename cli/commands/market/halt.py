@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.confirm import confirm
-from cli.framework.output import canceled_by, enum_name
+from cli.framework.output import canceled_by, enum_name, warn
 from cli.framework.verb import App, Verb, reason_option, request_id_option, with_app, yes_option
 from cli.inspection.trading_states import trading_states
+from cli.inspection.valuations import ex_date_notice
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -99,7 +100,11 @@ def resume(
       exctl resume --market --direct --reason "clearing is back" --yes
     """
     scope, kind = _scope(symbol, asset_class, market=market)
-    confirm(f"resumes trading of {scope}", scope, yes=yes)
+    impact = f"resumes trading of {scope}"
+    if held := symbol and app.run(lambda client: ex_date_notice(client, [symbol])):
+        warn(held)
+        impact += " WITHOUT its split or dividend: prices, orders and positions are not adjusted"
+    confirm(impact, scope, yes=yes)
 
     async def work(client: AsyncClient) -> None:
         told = await client.resume(

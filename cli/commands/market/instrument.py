@@ -12,6 +12,7 @@ import click
 from cli.commands.market.instrument_terms import optional_cells, optional_term_options, with_times
 from cli.commands.market.venue import import_instruments, write_instruments
 from cli.framework.confirm import confirm
+from cli.framework.manual_price import ask_about_price, preview_by
 from cli.framework.output import CSV, enum_name, warn
 from cli.framework.params import CODE, NUMBER, Whole
 from cli.framework.verb import (
@@ -170,6 +171,7 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
     --reference-price, or else at the closing price.
 
     A reference price set between the close and the end of the day becomes the closing price.
+    One more than 5 % from the valuation price shows what it would cause, and needs confirmation.
 
     \b
     Examples:
@@ -197,7 +199,11 @@ def update(app: App, /, symbol: str, yes: bool, request_id: str | None, **terms:
         given["status"] = f"INSTRUMENT_STATUS_{given['status'].upper()}"
     if "stp_default" in given:
         given["stp_default"] = given["stp_default"].value
-    if terms["status"] == "retired":
+    retires = terms["status"] == "retired"
+    if price := given.get("reference_price"):
+        asked = {"symbol": symbol, "price": scale.text(price), "retires": retires}
+        ask_about_price(app, preview_by("PreviewReferencePrice", **asked), symbol, yes=yes)
+    if retires:
         _confirm_retirement(app, current, given.get("reference_price"), yes=yes)
     # Start from the current terms, because option and bond terms are replaced as a whole.
     changed = type(current)(symbol=symbol, **given)

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
 import click
 
-from cli.framework.confirm import confirm
-from cli.framework.output import warn
+from cli.framework.manual_price import ask_about_price
 from cli.framework.params import NUMBER
 from cli.framework.times import LENGTH, show_span, show_time
 from cli.framework.verb import (
@@ -24,11 +22,8 @@ from cli.framework.verb import (
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
-    from exchange.client.errors import Fault
     from exchange.client.messages import Mark
 
-PREVIEW_S = 2.0
-"""How long a price that needs no confirmation waits for its preview."""
 marks = noun("marks", "Supply and show the prices that positions are valued at.")
 
 
@@ -68,7 +63,6 @@ def set_marks(
       exctl marks set BTC-PERP --clear
     """
     from exchange.client.messages import Mark
-    from exchange.model.venue.editions import default_of
 
     if any(prices.values()) + clear + from_sources != 1:
         raise click.UsageError(
@@ -80,45 +74,14 @@ def set_marks(
     )
     if from_sources:
         row = app.run(lambda client: _sources_price(client, symbol))
-    if far := app.run(lambda client: _preview(client, row, valid_ns, yes=yes)):
-        # On an older edition, a script that feeds prices this way must not stop in a crash.
-        asks = sys.stdin.isatty() or default_of(far.metadata["edition"], "price_protection")
-        confirm(far.metadata["impact"], symbol, yes=yes or not asks)
+    ask_about_price(app, lambda client: _far_price(client, row, valid_ns), symbol, yes=yes)
     told = app.run(lambda client: client.set_marks([row], valid_ns, request_id=request_id))
     state = "removed" if clear else f"valid for {show_span(valid_ns)}"
     taken = {"index": row.index_price} if from_sources else {}
     app.output.record(told, {"symbol": symbol, **taken, "supplied prices": state})
 
 
-async def _preview(client: AsyncClient, row: Mark, valid_ns: int, *, yes: bool) -> Fault | None:
-    """The objection to a far price. Only a price that may need confirmation depends on it."""
-    import asyncio
-
-    from exchange.client import ClientError
-
-    if not yes and (sys.stdin.isatty() or await _may_ask_scripts(client)):
-        return await _far_price(client, row, valid_ns)
-    try:
-        return await asyncio.wait_for(_far_price(client, row, valid_ns), PREVIEW_S)
-    except (ClientError, TimeoutError) as error:
-        warn(f"sending the price without a preview: {str(error) or 'it takes too long'}")
-        return None
-
-
-async def _may_ask_scripts(client: AsyncClient) -> bool:
-    import asyncio
-
-    from exchange.client import ClientError
-    from exchange.model.venue.editions import default_of
-
-    try:
-        answer = await asyncio.wait_for(client.get_edition(), PREVIEW_S)
-    except (ClientError, TimeoutError):
-        return True  # the preview names the edition too, and needs no home shard
-    return bool(default_of(answer.edition, "price_protection"))
-
-
-async def _far_price(client: AsyncClient, row: Mark, valid_ns: int) -> Fault | None:
+async def _far_price(client: AsyncClient, row: Mark, valid_ns: int) -> tuple[str, str]:
     from exchange.client.errors import RefusedError
 
     try:
@@ -126,8 +89,8 @@ async def _far_price(client: AsyncClient, row: Mark, valid_ns: int) -> Fault | N
     except RefusedError as refusal:
         if refusal.reason != "FAR_PRICE":
             raise
-        return refusal.fault
-    return None
+        return refusal.fault.metadata["impact"], refusal.fault.metadata["edition"]
+    return "", ""
 
 
 async def _sources_price(client: AsyncClient, symbol: str) -> Mark:

@@ -10,6 +10,7 @@ from cli.framework.params import NUMBER, Whole
 from cli.framework.settings import changed, clear_option
 from cli.framework.times import LENGTH, show_time
 from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
+from cli.inspection.valuations import valuations
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -59,16 +60,26 @@ def show(app: App, symbols: tuple[str, ...], member: str | None) -> None:
     Example:
       exctl matching show ABC
     """
+    from exchange.api.v1.matching_service_pb2 import InstrumentMatching
+
+    found = app.run(lambda client: valuations(client, symbols), member=member)
+    own = {x.symbol: f"protection_bp={x.protection_bp}" for x in found if x.is_explicit}
+    rows = app.run(lambda client: client.matching_rules(symbols), member=member)
+    if app.output.is_table:
+        rows += [
+            InstrumentMatching(symbol=name)
+            for name in sorted(own.keys() - {x.symbol for x in rows})
+        ]
     app.output.rows(
         "instruments",
-        app.run(lambda client: client.matching_rules(symbols), member=member),
+        rows,
         {
             "symbol": lambda row: row.symbol,
             "limit down": lambda row: row.limit_down,
             "reference": lambda row: row.band_reference,
             "limit up": lambda row: row.limit_up,
             "pauses at": lambda row: show_time(row.pause_time.ToNanoseconds()),
-            "rules": lambda row: _words(row.rules),
+            "rules": lambda row: f"{_words(row.rules)} {own.get(row.symbol, '')}".strip(),
         },
     )
 

@@ -71,7 +71,7 @@ def _tiers(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -
 @click.option("--liquidation-fee", type=NUMBER, help="Rate paid to the insurance fund.")
 @click.option("--premium-period", "premium_period_ns", type=LENGTH, help="Pays a premium once.")
 @click.option("--open-interest-cap", type=NUMBER, help="Largest value of all longs; 0 = any.")
-@click.option("--fund-budget", type=NUMBER, help="The most that the fund spends in 24 hours.")
+@click.option("--fund-budget", type=NUMBER, help="Fund's 24-hour limit; 0 = the default.")
 @click.option("--backstop", "backstop_ns", type=LENGTH, help="Wait before deleveraging.")
 @request_id_option
 @with_app
@@ -100,6 +100,8 @@ def set_terms(app: App, /, symbol: str, request_id: str | None, **terms: Any) ->
 
 
 def _terms(row: Perpetual) -> dict[str, object]:
+    from exchange.model.money.perpetual import DEFAULT_FUND_BUDGET
+
     shown: dict[str, object] = {
         field.name.removesuffix("_ns").replace("_", " "): show_span(value)
         if field.name.endswith("_ns")
@@ -107,6 +109,9 @@ def _terms(row: Perpetual) -> dict[str, object]:
         for field, value in row.terms.ListFields()
         if field.name != "tiers"
     }
+    for name, zero in (("fund budget", DEFAULT_FUND_BUDGET), ("open interest cap", "none")):
+        if shown.get(name) == "0":
+            shown[name] = f"0 ({zero})"
     for tier in row.terms.tiers:
         shown[f"up to {tier.notional_cap}"] = (
             f"{tier.max_leverage}x, maintenance rate {tier.maintenance_rate}"

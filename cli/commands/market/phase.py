@@ -14,6 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import enum_name, warn
 from cli.framework.times import LENGTH, MOMENT, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
+from cli.inspection.valuations import ex_date_notice
 from exchange.model.notation.spelling import suggestion
 
 if TYPE_CHECKING:
@@ -106,6 +107,8 @@ def phase_show(app: App, symbols: tuple[str, ...]) -> None:
             "phase": lambda row: enum_name(row, "phase"),
         },
     )
+    if held := app.run(lambda client: ex_date_notice(client, symbols)):
+        warn(held)
 
 
 @phase.command("wait", cls=Verb)

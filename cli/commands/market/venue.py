@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -11,6 +12,7 @@ import click
 
 from cli.commands.market.edition_change import confirm_edition, show_edition
 from cli.framework.confirm import confirm
+from cli.framework.manual_price import confirm_price
 from cli.framework.output import CSV, TABLE, warn
 from cli.framework.tables import column_options
 from cli.framework.times import date_order_option
@@ -161,6 +163,7 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
     """Validate what was read, show the diff, and send it."""
     from exchange.venue.apply import plan, send
     from exchange.venue.changes import Stage
+    from exchange.venue.far_prices import preview_prices, repriced
 
     app.is_strict = True
     shard = app.take_shard()
@@ -173,6 +176,10 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
         _show(app, items)
         for warning in changes.warnings:
             warn(f"warning: {warning}")
+        if repriced(changes):
+            await confirm_price(
+                client, partial(preview_prices, changes), "apply", yes=yes or dry_run
+            )
         if not (dry_run or items):
             await send(changes)  # it may still have listing values to record
         if dry_run or not items:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
@@ -15,12 +15,15 @@ from cli.framework import exit_codes
 from cli.framework.output import TABLE, warn
 from cli.framework.params import Seconds
 from cli.framework.verb import App, Verb, code_of, tell, with_app
+from cli.inspection.valuations import ex_date_notice
 
 if TYPE_CHECKING:
     from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+    from exchange.client import AsyncClient
     from exchange.client.cluster_view import ClusterView
     from exchange.client.messages import NodeStatus, Register
 
+T = TypeVar("T")
 DIGEST_CHARS = 8
 GIB, MIB, KIB = 1 << 30, 1 << 20, 1 << 10
 
@@ -184,6 +187,8 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         for node in view.nodes:
             for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
                 app.output.note(f"alarm on {node.name}: {alarm}")
+        if held := app.drive(lambda: _ask_one(app, view, ex_date_notice)):
+            app.output.note(held)
         if services and app.output.form == TABLE:
             click.echo()
             show_services(app, services, wide=wide)
@@ -203,7 +208,14 @@ def _document(app: App, view: ClusterView) -> dict[str, Any]:
 
 
 async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
-    """The registry of the first serving data node. Nodes of release 0.1.0 have none."""
+    """The registry. Nodes of release 0.1.0 have none."""
+    return await _ask_one(app, view, lambda client: client.services(absent=True)) or []
+
+
+async def _ask_one(
+    app: App, view: ClusterView, ask: Callable[[AsyncClient], Awaitable[T]]
+) -> T | None:
+    """The answer of the first serving data node that gives one."""
     from cli.inspection.cluster_view import ASK_S
     from exchange.client import ClientError
 
@@ -213,8 +225,8 @@ async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
                 endpoint=endpoint, timeout_s=ASK_S, routed=False
             ) as client:
                 with suppress(ClientError):
-                    return await client.services(absent=True)
-    return []
+                    return await ask(client)
+    return None
 
 
 def register_cells(register: Register) -> dict[str, object]:

@@ -294,7 +294,7 @@ class GetClearingStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetClearingStatusResponse(_message.Message):
-    __slots__ = ("business_date", "last_trade_id", "open_obligations", "fails", "queued_commands", "refused_commands", "house_balances")
+    __slots__ = ("business_date", "last_trade_id", "open_obligations", "fails", "queued_commands", "refused_commands", "house_balances", "waits")
     BUSINESS_DATE_FIELD_NUMBER: _ClassVar[int]
     LAST_TRADE_ID_FIELD_NUMBER: _ClassVar[int]
     OPEN_OBLIGATIONS_FIELD_NUMBER: _ClassVar[int]
@@ -302,6 +302,7 @@ class GetClearingStatusResponse(_message.Message):
     QUEUED_COMMANDS_FIELD_NUMBER: _ClassVar[int]
     REFUSED_COMMANDS_FIELD_NUMBER: _ClassVar[int]
     HOUSE_BALANCES_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
     business_date: str
     last_trade_id: int
     open_obligations: int
@@ -309,7 +310,8 @@ class GetClearingStatusResponse(_message.Message):
     queued_commands: int
     refused_commands: _containers.RepeatedScalarFieldContainer[str]
     house_balances: _containers.RepeatedCompositeFieldContainer[SettledBalance]
-    def __init__(self, business_date: _Optional[str] = ..., last_trade_id: _Optional[int] = ..., open_obligations: _Optional[int] = ..., fails: _Optional[int] = ..., queued_commands: _Optional[int] = ..., refused_commands: _Optional[_Iterable[str]] = ..., house_balances: _Optional[_Iterable[_Union[SettledBalance, _Mapping]]] = ...) -> None: ...
+    waits: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, business_date: _Optional[str] = ..., last_trade_id: _Optional[int] = ..., open_obligations: _Optional[int] = ..., fails: _Optional[int] = ..., queued_commands: _Optional[int] = ..., refused_commands: _Optional[_Iterable[str]] = ..., house_balances: _Optional[_Iterable[_Union[SettledBalance, _Mapping]]] = ..., waits: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class VerifyClearingRequest(_message.Message):
     __slots__ = ()
@@ -866,3 +868,21 @@ class RetryClearingCommandsResponse(_message.Message):
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     summary: str
     def __init__(self, summary: _Optional[str] = ...) -> None: ...
+
+class PreviewClearingPriceRequest(_message.Message):
+    __slots__ = ("symbol", "obligation_id", "price")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    OBLIGATION_ID_FIELD_NUMBER: _ClassVar[int]
+    PRICE_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    obligation_id: int
+    price: str
+    def __init__(self, symbol: _Optional[str] = ..., obligation_id: _Optional[int] = ..., price: _Optional[str] = ...) -> None: ...
+
+class PreviewClearingPriceResponse(_message.Message):
+    __slots__ = ("impact", "edition")
+    IMPACT_FIELD_NUMBER: _ClassVar[int]
+    EDITION_FIELD_NUMBER: _ClassVar[int]
+    impact: str
+    edition: str
+    def __init__(self, impact: _Optional[str] = ..., edition: _Optional[str] = ...) -> None: ...

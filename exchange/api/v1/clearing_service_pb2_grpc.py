@@ -170,6 +170,11 @@ class ClearingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceResponse.FromString,
                 _registered_method=True)
+        self.PreviewClearingPrice = channel.unary_unary(
+                '/exchange.api.v1.ClearingService/PreviewClearingPrice',
+                request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceResponse.FromString,
+                _registered_method=True)
         self.ExerciseOption = channel.unary_unary(
                 '/exchange.api.v1.ClearingService/ExerciseOption',
                 request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.ExerciseOptionRequest.SerializeToString,
@@ -386,6 +391,13 @@ class ClearingServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def PreviewClearingPrice(self, request, context):
+        """What a far price would pay in SetFinalPrice, BuyIn or CompensateFail.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ExerciseOption(self, request, context):
         """Exercises long options, or exempts them from automatic exercise.
         """
@@ -551,6 +563,11 @@ def add_ClearingServiceServicer_to_server(servicer, server):
                     servicer.SetFinalPrice,
                     request_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceResponse.SerializeToString,
+            ),
+            'PreviewClearingPrice': grpc.unary_unary_rpc_method_handler(
+                    servicer.PreviewClearingPrice,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceResponse.SerializeToString,
             ),
             'ExerciseOption': grpc.unary_unary_rpc_method_handler(
                     servicer.ExerciseOption,
@@ -1303,6 +1320,33 @@ class ClearingService:
             '/exchange.api.v1.ClearingService/SetFinalPrice',
             exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_clearing__service__pb2.SetFinalPriceResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PreviewClearingPrice(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ClearingService/PreviewClearingPrice',
+            exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewClearingPriceResponse.FromString,
             options,
             channel_credentials,
             insecure,

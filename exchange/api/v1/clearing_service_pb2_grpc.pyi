@@ -91,6 +91,8 @@ class ClearingServiceStub:
     """Withdraws a corporate action before its ex-date."""
     SetFinalPrice: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.SetFinalPriceRequest, _clearing_service_pb2.SetFinalPriceResponse]
     """Fixes the final settlement price of a future, or of an option's underlying."""
+    PreviewClearingPrice: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.PreviewClearingPriceRequest, _clearing_service_pb2.PreviewClearingPriceResponse]
+    """What a far price would pay in SetFinalPrice, BuyIn or CompensateFail."""
     ExerciseOption: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.ExerciseOptionRequest, _clearing_service_pb2.ExerciseOptionResponse]
     """Exercises long options, or exempts them from automatic exercise."""
     SelectTaxLots: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.SelectTaxLotsRequest, _clearing_service_pb2.SelectTaxLotsResponse]
@@ -161,6 +163,8 @@ class ClearingServiceAsyncStub(ClearingServiceStub):
     """Withdraws a corporate action before its ex-date."""
     SetFinalPrice: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.SetFinalPriceRequest, _clearing_service_pb2.SetFinalPriceResponse]  # type: ignore[assignment]
     """Fixes the final settlement price of a future, or of an option's underlying."""
+    PreviewClearingPrice: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.PreviewClearingPriceRequest, _clearing_service_pb2.PreviewClearingPriceResponse]  # type: ignore[assignment]
+    """What a far price would pay in SetFinalPrice, BuyIn or CompensateFail."""
     ExerciseOption: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.ExerciseOptionRequest, _clearing_service_pb2.ExerciseOptionResponse]  # type: ignore[assignment]
     """Exercises long options, or exempts them from automatic exercise."""
     SelectTaxLots: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.SelectTaxLotsRequest, _clearing_service_pb2.SelectTaxLotsResponse]  # type: ignore[assignment]
@@ -390,6 +394,14 @@ class ClearingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_clearing_service_pb2.SetFinalPriceResponse, _abc.Awaitable[_clearing_service_pb2.SetFinalPriceResponse]]:
         """Fixes the final settlement price of a future, or of an option's underlying."""
+
+    @_abc_1.abstractmethod
+    def PreviewClearingPrice(
+        self,
+        request: _clearing_service_pb2.PreviewClearingPriceRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_clearing_service_pb2.PreviewClearingPriceResponse, _abc.Awaitable[_clearing_service_pb2.PreviewClearingPriceResponse]]:
+        """What a far price would pay in SetFinalPrice, BuyIn or CompensateFail."""
 
     @_abc_1.abstractmethod
     def ExerciseOption(

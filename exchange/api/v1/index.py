@@ -201,6 +201,8 @@ SERVICE_OF = {
     'PauseParent': 'AlgoService',
     'PlaceSymbols': 'ShardService',
     'PostCollateral': 'ClearingService',
+    'PreviewClearingPrice': 'ClearingService',
+    'PreviewReferencePrice': 'MarginService',
     'PromoteDr': 'ClusterService',
     'PublishLiabilities': 'FundingService',
     'PutRecord': 'RecordService',

@@ -202,3 +202,23 @@ class PoolRisk(_message.Message):
     gross_value: str
     distance_percent: str
     def __init__(self, shard: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., kind: _Optional[str] = ..., symbol: _Optional[str] = ..., currency: _Optional[str] = ..., equity: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., gross_value: _Optional[str] = ..., distance_percent: _Optional[str] = ...) -> None: ...
+
+class PreviewReferencePriceRequest(_message.Message):
+    __slots__ = ("symbol", "price", "retires")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    PRICE_FIELD_NUMBER: _ClassVar[int]
+    RETIRES_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    price: str
+    retires: bool
+    def __init__(self, symbol: _Optional[str] = ..., price: _Optional[str] = ..., retires: _Optional[bool] = ...) -> None: ...
+
+class PreviewReferencePriceResponse(_message.Message):
+    __slots__ = ("header", "impact", "edition")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    IMPACT_FIELD_NUMBER: _ClassVar[int]
+    EDITION_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    impact: str
+    edition: str
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., impact: _Optional[str] = ..., edition: _Optional[str] = ...) -> None: ...

@@ -50,6 +50,11 @@ class MarginServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksResponse.FromString,
                 _registered_method=True)
+        self.PreviewReferencePrice = channel.unary_unary(
+                '/exchange.api.v1.MarginService/PreviewReferencePrice',
+                request_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceResponse.FromString,
+                _registered_method=True)
         self.ListMarks = channel.unary_unary(
                 '/exchange.api.v1.MarginService/ListMarks',
                 request_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.ListMarksRequest.SerializeToString,
@@ -87,6 +92,13 @@ class MarginServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def PreviewReferencePrice(self, request, context):
+        """What a reference price that is far from the valuation price would pay or cause.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ListMarks(self, request, context):
         """The marks of the instruments named, or else of all, with any supplied prices.
         """
@@ -118,6 +130,11 @@ def add_MarginServiceServicer_to_server(servicer, server):
                     servicer.SetMarks,
                     request_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksResponse.SerializeToString,
+            ),
+            'PreviewReferencePrice': grpc.unary_unary_rpc_method_handler(
+                    servicer.PreviewReferencePrice,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceResponse.SerializeToString,
             ),
             'ListMarks': grpc.unary_unary_rpc_method_handler(
                     servicer.ListMarks,
@@ -212,6 +229,33 @@ class MarginService:
             '/exchange.api.v1.MarginService/SetMarks',
             exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_margin__service__pb2.SetMarksResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PreviewReferencePrice(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.MarginService/PreviewReferencePrice',
+            exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_margin__service__pb2.PreviewReferencePriceResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -42,6 +42,8 @@ class MarginServiceStub:
     """The margin terms of the instruments named, or else of all that have any."""
     SetMarks: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.SetMarksRequest, _margin_service_pb2.SetMarksResponse]
     """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
+    PreviewReferencePrice: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.PreviewReferencePriceRequest, _margin_service_pb2.PreviewReferencePriceResponse]
+    """What a reference price that is far from the valuation price would pay or cause."""
     ListMarks: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]
     """The marks of the instruments named, or else of all, with any supplied prices."""
     GetRiskReport: _grpc.UnaryUnaryMultiCallable[_margin_service_pb2.GetRiskReportRequest, _margin_service_pb2.GetRiskReportResponse]
@@ -58,6 +60,8 @@ class MarginServiceAsyncStub(MarginServiceStub):
     """The margin terms of the instruments named, or else of all that have any."""
     SetMarks: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.SetMarksRequest, _margin_service_pb2.SetMarksResponse]  # type: ignore[assignment]
     """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
+    PreviewReferencePrice: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.PreviewReferencePriceRequest, _margin_service_pb2.PreviewReferencePriceResponse]  # type: ignore[assignment]
+    """What a reference price that is far from the valuation price would pay or cause."""
     ListMarks: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.ListMarksRequest, _margin_service_pb2.ListMarksResponse]  # type: ignore[assignment]
     """The marks of the instruments named, or else of all, with any supplied prices."""
     GetRiskReport: _aio.UnaryUnaryMultiCallable[_margin_service_pb2.GetRiskReportRequest, _margin_service_pb2.GetRiskReportResponse]  # type: ignore[assignment]
@@ -89,6 +93,14 @@ class MarginServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_margin_service_pb2.SetMarksResponse, _abc.Awaitable[_margin_service_pb2.SetMarksResponse]]:
         """Supplies mark and index prices, valid for `valid_ns`. A bare symbol removes them."""
+
+    @_abc_1.abstractmethod
+    def PreviewReferencePrice(
+        self,
+        request: _margin_service_pb2.PreviewReferencePriceRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_margin_service_pb2.PreviewReferencePriceResponse, _abc.Awaitable[_margin_service_pb2.PreviewReferencePriceResponse]]:
+        """What a reference price that is far from the valuation price would pay or cause."""
 
     @_abc_1.abstractmethod
     def ListMarks(

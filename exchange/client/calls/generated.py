@@ -895,6 +895,21 @@ class PlainCalls(ReferenceDataCalls):
         )
         return cast("margin_service_pb2.SetMarksResponse", await self.call(request))
 
+    async def preview_reference_price(
+        self,
+        symbol: str,
+        price: str,
+        *,
+        retires: bool = False,
+    ) -> margin_service_pb2.PreviewReferencePriceResponse:
+        """What a reference price that is far from the valuation price would pay or cause."""
+        request = margin_service_pb2.PreviewReferencePriceRequest(
+            symbol=symbol,
+            price=price,
+            retires=retires,
+        )
+        return cast("margin_service_pb2.PreviewReferencePriceResponse", await self.call(request))
+
     async def marks(
         self,
         symbols: Sequence[str] = (),
@@ -1775,7 +1790,7 @@ class PlainCalls(ReferenceDataCalls):
         *,
         request_id: str | None = None,
     ) -> runaway_service_pb2.SetRunawayLimitsResponse:
-        """Replace a target's limits in one currency. Each shard enforces them on its own."""
+        """Replace a target's limits in one currency. From edition 0.4, each shard has a share."""
         request = runaway_service_pb2.SetRunawayLimitsRequest(
             limits=limits,
             request_id=request_id,

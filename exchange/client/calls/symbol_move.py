@@ -21,6 +21,7 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.api.v1.record_service_pb2 import Record
 from exchange.client.calls.generated import PlainCalls as Client
+from exchange.client.calls.move_credit import credit_problem
 from exchange.client.errors import (
     Fault,
     InvalidRequestError,
@@ -35,6 +36,7 @@ from exchange.model.store import shard_moves as model
 from exchange.model.store.namespaces import CONTROLS, MOVES, PARCELS, STEPS, SYMBOLS
 from exchange.model.store.shard_moves import Move, Step
 from exchange.model.store.shards import HALTS, Control, Placement
+from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 T = TypeVar("T")
@@ -111,6 +113,12 @@ class _Mover:
                 )
         for name, why in behind.items():
             await self._refuse(self._source, version, f"shard {name} is not ready: {why}")
+            return
+        shards = self._source, self._target
+        if await _rules_version(self._source) >= RULES_11 and (
+            why := await credit_problem(self._symbol, *shards, self._move.to_shard)
+        ):
+            await self._refuse(self._source, version, why)
             return
         request = pb.ExportSymbolRequest(
             step=self._next(version), cancel_session_orders=self._move.cancel_session_orders

@@ -21,3 +21,9 @@ DIGITS_MAX = 19
 def number_in(text: bytes) -> int:
     """The decimal number in a record's key or value; 0 if it is anything else."""
     return int(text) if text.isdigit() and len(text) <= DIGITS_MAX else 0
+
+
+EX_DATE_NOTICE = (
+    "ex-date hold on {}: a corporate action is due, and the hold ends when clearing has applied "
+    "it; start the clearing service, or see `exctl clearing status`"
+)

@@ -25,6 +25,7 @@ SLICE_PAYMENTS = 64
 SLICE_WARNINGS = 32
 """A slice makes so many liquidation steps, funding payments and warnings; orders run in between."""
 WARNING_REPEAT_NS = 3_600 * NS_PER_S
+DEFAULT_FUND_BUDGET = "the default: half of a shared fund, else all of it"
 
 
 class PaymentCause(IntEnum):

@@ -6,8 +6,8 @@ from typing import Any
 
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.command import Command, Halt, OpenSession, Resume
-from exchange.model.enums import Phase
+from exchange.model.command import Command, Halt, OpenSession, ReleaseKillSwitch, Resume
+from exchange.model.enums import KillScope, Phase
 from exchange.model.market.matching_rules import SetIpo, SetMatchingRules
 from exchange.model.money.clearing_holds import EX_DATE_DETAIL
 from exchange.model.reject import RejectReason
@@ -23,11 +23,25 @@ def explained_refusal(refused: ClientFault, command: Command, directory: Directo
         symbol = directory.symbol(command.rules.instrument_id)
         fix = "top_order, lead_member and min_allocation_qty need pro-rata allocation"
         return ClientFault(refused.reason, f"{symbol} allocates by time; {fix}", field="rules")
+    if isinstance(command, ReleaseKillSwitch) and refused.reason == RejectReason.NOT_ENGAGED.name:
+        return _with_main_account(refused, command, directory)
     if refused.reason != RejectReason.WRONG_PHASE.name:
         return refused
     if EX_DATE_DETAIL in refused.message:
         return refused
     return ClientFault(refused.reason, _cause(command, directory))
+
+
+def _with_main_account(
+    refused: ClientFault, command: ReleaseKillSwitch, directory: Directory
+) -> ClientFault:
+    account = directory.account(command.target_id) if command.scope == KillScope.ACCOUNT else None
+    main = directory.main_account(account).account_id if account else 0
+    if not (main and directory.is_killed(KillScope.ACCOUNT, main)):
+        return refused
+    name = "/".join(directory.target_names(KillScope.ACCOUNT, main))
+    fix = f"run `exctl kill release --account {name}`"
+    return ClientFault(refused.reason, f"the kill switch is on its main account {name}; {fix}")
 
 
 def _cause(command: Any, directory: Directory) -> str:

@@ -30,12 +30,14 @@ from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.progress import Progress, ProgressWriter, progress_of
+from exchange.services.clearing.risk.debts import debt_alarms
 from exchange.services.clearing.sender import Sender
 from exchange.services.runtime import Shard
 
 ROUND_MAX = 200
 HOLDS_AT_ONCE = 32
 RETRY_S = 1.0
+DEBT_SCAN_S = 1.0
 TICK_S = 30.0
 """The least time between two clock records, in case this host's clock is ahead of the log's."""
 
@@ -70,7 +72,7 @@ class Agent:
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx
         self._verified_date = ""
-        self._next_tick = 0.0
+        self._next_tick = self._next_scan = 0.0
         self._asked: set[int] = set()
         self._progress = ProgressWriter(keeper)
 
@@ -95,7 +97,7 @@ class Agent:
         while True:
             self._keeper.changed.clear()
             try:
-                pause_s = await self._round()
+                pause_s = await self._watch_debts(await self._round())
                 self._ctx.alarm("engine", "")
             except (UnavailableError, OutcomeUnknownError, OverloadedError) as error:
                 self._ctx.alarm("engine", f"commands are waiting: {error.message}")
@@ -107,6 +109,15 @@ class Agent:
     async def show_health(self) -> None:
         """Raise the alarms of the books, so that a start does not look healthy at first."""
         self._raise_alarms(await self._keeper.look(_work))
+
+    async def _watch_debts(self, pause_s: float) -> float:
+        """The scan reads every balance, so a busy market defers it. Returns the next pause."""
+        if (wait_s := self._next_scan - time.monotonic()) > 0:
+            return min(pause_s, wait_s)
+        for name, problem in (await self._keeper.look(debt_alarms)).items():
+            self._ctx.alarm(name, problem)
+        self._next_scan = time.monotonic() + DEBT_SCAN_S
+        return pause_s
 
     def _raise_alarms(self, work: _Work) -> None:
         for name, problem in work.alarms.items():

@@ -9,6 +9,7 @@ from exchange.api.v1.risk_service_pb2 import Balance
 from exchange.client import NotFoundError, RefusedError
 from exchange.model.money.risk import AccountType
 from exchange.rpc.translate.money import cash_amount
+from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Leg
@@ -55,6 +56,29 @@ async def cover_debits(
                 lacking -= part
             except RefusedError as error:  # just spent; the debit is due all the same
                 ctx.log.warning("shard %s cannot fund %s: %s", shard.name, reason, error.message)
+
+
+async def require_at_home(ctx: Context[Any], member: str, asset: str, amount: str) -> None:
+    """Refuse collateral that the home shard lacks, and say which shards have the funds."""
+    first = (await ctx.home.client.portfolios(member))[0]
+    free = next((row.withdrawable for row in first.balances if row.currency == asset), "0")
+    lacking = fields.number(amount, "amount") - _amount(free)
+    if lacking <= 0:
+        return
+    why, home = f"cannot post {amount}: {free} is withdrawable", ctx.home.name
+    others = [shard for shard in ctx.shards if shard.name != home]
+    why += f" on the home shard {home}" if others else ""
+    for shard in others:
+        there = await shard.if_up(
+            _balance(shard, {"member": member, "account": first.account}, asset)
+        )
+        if there and (part := min(lacking, _amount(there.withdrawable))):
+            lacking -= part
+            why += (
+                f"; {shard.name} has {there.withdrawable}: run `exctl shard transfer {member} "
+                f"{first.account} {asset} {text(part)} --from {shard.name} --to {home}`"
+            )
+    raise fields.refused(why)
 
 
 async def _balance(shard: Shard, whose: dict[str, str], asset: str) -> Balance:

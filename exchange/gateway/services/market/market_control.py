@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from exchange.api.v1 import admin_service_pb2 as pb
+from exchange.errors import ClientFault
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.market.ex_date_holds import held_for_ex_date
 from exchange.model.command import (
     CloseSession,
     Command,
@@ -15,6 +17,8 @@ from exchange.model.command import (
     Resume,
 )
 from exchange.model.enums import Side
+from exchange.model.money.clearing_holds import EX_DATE_NOTICE
+from exchange.model.venue.findings import some_of
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -106,7 +110,15 @@ class MarketControl:
             asset_class=asset_class,
             direct=int(request.direct),
         )
-        answer, outcome = await self._desk.carry_out(command, pb.ResumeTradingResponse)
+        try:
+            answer, outcome = await self._desk.carry_out(command, pb.ResumeTradingResponse)
+        except ClientFault as refused:
+            if refused.reason == "WRONG_PHASE" and not instrument_id:
+                scope = (x for x in directory.instruments() if asset_class in {0, x.asset_class})
+                if held := await held_for_ex_date(self._core, scope):
+                    why = EX_DATE_NOTICE.format(some_of(held))
+                    raise ClientFault(refused.reason, f"nothing was resumed; {why}") from refused
+            raise
         answer.symbols.extend(outcome.symbols)
         return answer
 

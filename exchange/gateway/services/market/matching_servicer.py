@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.api.v1 import matching_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.market.ex_date_holds import held_for_ex_date
 from exchange.gateway.services.risk_pages import instrument_page
 from exchange.model.command import Command
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
@@ -42,6 +43,9 @@ class MatchingServicer:
         """Valuation and protection prices."""
         page, token = await instrument_page(self._core, request)
         rows = [to.describe_valuation(view, listed) for listed, view in page]
+        held = await held_for_ex_date(self._core, [listed for listed, _ in page])
+        for row in rows:
+            row.awaits_corporate_action = row.symbol in held
         header = response_header(self._core)
         return pb.ListValuationsResponse(header=header, valuations=rows, next_page_token=token)
 

@@ -9,14 +9,13 @@ from exchange.engine.risk_views import InstrumentRiskView
 from exchange.engine.stress_views import StressQuery
 from exchange.errors import ClientFault
 from exchange.gateway.services.money.risk_report import risk_report
+from exchange.gateway.services.orders.position_scan import SLICE, positions_after
+from exchange.model.enums import AssetClass
+from exchange.model.market.far_price import PRICES_SHOWN, distance_text, settlement_text
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.margin import SuppliedMark
 from exchange.model.money.valuation import PriceSource
-from exchange.model.notation.price_scale import PriceScale
 from exchange.rpc.ports import Core
-
-FAR_PERCENT = 5
-PRICES_SHOWN = 3
 
 
 async def refuse_far_prices(core: Core, rows: tuple[SuppliedMark, ...]) -> None:
@@ -30,9 +29,7 @@ async def refuse_far_prices(core: Core, rows: tuple[SuppliedMark, ...]) -> None:
         return
     if more := far[PRICES_SHOWN:]:
         far[PRICES_SHOWN:] = [f"{len(more)} more prices are far too"]
-    report = await risk_report(core, StressQuery(marks=rows), 1)
-    effects = "; ".join(text for total in report.totals for text in _effects(total))
-    impact = f"{'; '.join(far)}. It would mean {effects or 'no liquidation and no margin call'}."
+    impact = f"{'; '.join(far)}. It would mean {await _consequences(core, rows)}."
     raise ClientFault(
         "FAR_PRICE",
         f"{impact} To confirm it, send it again without `manual`",
@@ -40,8 +37,48 @@ async def refuse_far_prices(core: Core, rows: tuple[SuppliedMark, ...]) -> None:
     )
 
 
+async def reference_impact(core: Core, listed: Instrument, price: int, *, retires: bool) -> str:
+    """What a far reference price would pay or cause; "" for a near one."""
+    key = listed.instrument_id
+    view = await core.query(lambda engine: engine.instrument_risk(key))
+    last = (view and view.mark) or listed.reference_price
+    if not (view and (far := distance_text(listed, "reference price", price, last))):
+        return ""
+    is_perpetual = core.directory.perpetual(key) is not None
+    if is_perpetual and not retires:
+        return f"{far}. It moves the static band, but not the mark."
+    effect = "Price protection, the static band and valuation can move with it"
+    if listed.asset_class == AssetClass.FUTURE:
+        paid = settlement_text(listed, await _open_interest(core, key), price - last)
+        if retires:
+            effect = f"All positions are closed at it: {paid}"
+        elif view.valuation.withheld_price:
+            effect += f". The withheld settlement is paid at once: {paid}"
+        else:
+            effect += f". If the day settles at it, {paid}"
+    row = SuppliedMark(instrument_id=key, mark_price=price, index_price=price * is_perpetual)
+    return (
+        f"{far}. {effect}. Valuing positions at it would mean {await _consequences(core, (row,))}."
+    )
+
+
+async def _open_interest(core: Core, instrument_id: int) -> int:
+    accounts, total, after = core.directory.account_ids(0), 0, 0
+    while True:
+        rows, after = await positions_after(core, accounts, after, SLICE)
+        total += sum(max(row.qty, 0) for row in rows if row.instrument_id == instrument_id)
+        if not after:
+            return total
+
+
+async def _consequences(core: Core, rows: tuple[SuppliedMark, ...]) -> str:
+    report = await risk_report(core, StressQuery(marks=rows), 1)
+    effects = "; ".join(text for total in report.totals for text in _effects(total))
+    return effects or "no liquidation and no margin call"
+
+
 def _far_prices(row: SuppliedMark, view: InstrumentRiskView, listed: Instrument) -> Iterator[str]:
-    shown, source = PriceScale.of(listed).text, PriceSource(view.source or PriceSource.REFERENCE)
+    source = PriceSource(view.source or PriceSource.REFERENCE)
     mark = view.mark or listed.reference_price
     compared = [("mark", row.mark_price, mark, source)]
     if index := view.supplied.mark.index_price:
@@ -49,12 +86,8 @@ def _far_prices(row: SuppliedMark, view: InstrumentRiskView, listed: Instrument)
     elif not listed.option.underlying_id:  # an option's index need not be its own price
         compared.append(("index", row.index_price, mark, source))
     for name, new, last, origin in compared:
-        if new and last and abs(new - last) * 100 > abs(last - listed.price_offset) * FAR_PERCENT:
-            side = "above" if new > last else "below"
-            yield (
-                f"the {name} {shown(new)} of {listed.symbol} is more than {FAR_PERCENT} % "
-                f"{side} the {origin.name.lower()} price {shown(last)}"
-            )
+        if text := distance_text(listed, name, new, last, origin.name.lower()):
+            yield text
 
 
 def _effects(total: RiskTotal) -> Iterator[str]:

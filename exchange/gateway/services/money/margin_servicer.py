@@ -11,7 +11,7 @@ from exchange.api.v1 import margin_service_pb2 as pb
 from exchange.engine.stress_views import MOVES_BP, StressQuery
 from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
-from exchange.gateway.services.money.far_prices import refuse_far_prices
+from exchange.gateway.services.money.far_prices import reference_impact, refuse_far_prices
 from exchange.gateway.services.money.risk_report import risk_report
 from exchange.gateway.services.risk_pages import instrument_page
 from exchange.model.command import Command, UpdateInstrument
@@ -24,6 +24,7 @@ from exchange.model.money.margin import (
     SuppliedMark,
 )
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.units import PRICE_MAX
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -61,6 +62,23 @@ class MarginServicer:
         update = self._new_reference(request, call)
         await self._desk.carry_out(marks, response, validate_only=True)
         return (await self._desk.carry_out(update, response, validate_only=checks, then=marks))[0]
+
+    async def PreviewReferencePrice(
+        self, request: pb.PreviewReferencePriceRequest, _: Call
+    ) -> pb.PreviewReferencePriceResponse:
+        """What a reference price would cause, if it is far."""
+        listed = own_instrument(self._core.directory, request.symbol, "symbol")
+        try:
+            price = PriceScale.of(listed).units(request.price)
+        except ValueError as error:
+            raise invalid("price", str(error)) from None
+        if not 0 <= price <= PRICE_MAX:
+            raise invalid("price", f"{request.price} is outside the range of {listed.symbol}")
+        return pb.PreviewReferencePriceResponse(
+            header=response_header(self._core),
+            impact=await reference_impact(self._core, listed, price, retires=request.retires),
+            edition=self._core.directory.edition,
+        )
 
     def _new_reference(self, request: pb.SetMarksRequest, call: Call) -> UpdateInstrument:
         require(call.principal, Permission.MARKET_CONTROL)

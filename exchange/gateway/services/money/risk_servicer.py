@@ -19,6 +19,7 @@ from exchange.engine.risk_pages import (
 from exchange.engine.risk_views import PortfolioView, RiskView
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.gateway.services.money.debits import answer_debit
 from exchange.gateway.services.money.trade_recall import recall
 from exchange.model.command import Command
 from exchange.model.money import risk_command as c
@@ -129,14 +130,7 @@ class RiskServicer:
             currency=fields.required_name(request.currency, "currency"),
             reason=fields.text(request.reason, "reason"),
         )
-        try:
-            return await self._desk.answer(command, pb.AdjustCashResponse)
-        except ClientFault as refused:
-            if refused.reason != RejectReason.INSUFFICIENT_BALANCE.name:
-                raise
-            view = await self._core.query(partial(_portfolio, account_id))
-            figures = to.withdrawal_figures(view, command.currency, command.amount)
-            raise ClientFault(refused.reason, f"{refused.message}: {figures}") from refused
+        return await answer_debit(self._core, command, pb.AdjustCashResponse)
 
     @admin_rpc(pb.AdjustPositionResponse)
     def AdjustPosition(self, request: pb.AdjustPositionRequest, by: Signature) -> Command:

@@ -15,6 +15,7 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.gateway.services.admin_desk import AdminDesk, Signature
+from exchange.gateway.services.money.debits import answer_debit
 from exchange.gateway.services.shards.transfer_totals import debited
 from exchange.model.command import Command
 from exchange.model.money.risk import POSITION_MAX
@@ -61,7 +62,7 @@ class ShardTransferServicer:
         """Debit any account."""
         by = self._desk.signature(call, request.request_id)
         command = await self._debit(request, check.required_name(request.member, "member"), by)
-        return await self._desk.answer(command, pb.SendFundsResponse)
+        return await answer_debit(self._core, command, pb.SendFundsResponse)
 
     async def SendOwnFunds(
         self, request: pb.SendOwnFundsRequest, call: Call
@@ -74,7 +75,7 @@ class ShardTransferServicer:
         request_id = hashlib.sha256(name.encode()).hexdigest()[:32]
         by = Signature(request_id=request_id, operator=call.principal.user or member)
         command = await self._debit(request, member, by)
-        return await self._desk.answer(command, pb.SendOwnFundsResponse)
+        return await answer_debit(self._core, command, pb.SendOwnFundsResponse)
 
     async def ListFundsInFlight(
         self, request: pb.ListFundsInFlightRequest, call: Call
@@ -307,7 +308,7 @@ class ShardTransferServicer:
 
     async def _debit(
         self, request: pb.SendFundsRequest | pb.SendOwnFundsRequest, name: str, by: Signature
-    ) -> Command:
+    ) -> MoveFunds:
         self._check_other(request.to_shard, "to_shard", self._shards.own)
         member = named_member(self._directory, name)
         account = named_account(self._directory, member.member_id, request.account)

@@ -16,7 +16,7 @@ from exchange.services.clearing.agent import stale_holds
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.assets.corporate_actions import per_unit, withheld
-from exchange.services.clearing.books import views
+from exchange.services.clearing.books import valuation_price, views
 from exchange.services.clearing.books.history import Selection
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Obligation
@@ -70,7 +70,12 @@ def _refused(books: Books, effect: Effect) -> str:
         for account, unit, amount, _ in effect.legs[:LEGS_SHOWN]
     ]
     legs += [f"{more} more"] if (more := len(effect.legs) - LEGS_SHOWN) > 0 else []
-    return f"{effect.reason}: {effect.error}" + (f" ({', '.join(legs)})" if legs else "")
+    error = effect.error
+    if effect.action == "retire":  # the engine's advice is for an operator's own retirement
+        symbol = market.instruments[effect.arguments["instrument"]].symbol
+        fix = f"state it with `exctl clearing final-price {symbol} PRICE`"
+        error = error.replace("state a reference price", fix)
+    return f"{effect.reason}: {error}" + (f" ({', '.join(legs)})" if legs else "")
 
 
 def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
@@ -84,6 +89,7 @@ def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatu
         fails=sum(one.status == "failing" for one in books.obligations.values()),
         queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)),
         refused_commands=refused[:PAGE],
+        waits=valuation_price.waits(books)[:PAGE],
         house_balances=[views.balance(books.market, key, held, held) for key, held in house],
     )
 

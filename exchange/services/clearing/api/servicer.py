@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import tempfile
 from collections.abc import Callable
-from decimal import Decimal
 from functools import partial, partialmethod
 from pathlib import Path
 from typing import Any, TypeVar
@@ -21,7 +20,7 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.accounts import pdf, statements
 from exchange.services.clearing.accounts.client_document import Letterhead, compose, legal_name
 from exchange.services.clearing.accounts.report import Report
-from exchange.services.clearing.api import listings
+from exchange.services.clearing.api import listings, price_preview
 from exchange.services.clearing.api.listings import Scope
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import views
@@ -31,6 +30,7 @@ from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.reconciliation import MemberFile
 from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
+from exchange.services.clearing.shortfalls import require_at_home
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
@@ -80,6 +80,16 @@ class Servicer:
             return ""
         await self._keeper.sync()
         return await self._keeper.look(partial(_summary, request))
+
+    async def PreviewClearingPrice(
+        self, request: pb.PreviewClearingPriceRequest, call: Call
+    ) -> pb.PreviewClearingPriceResponse:
+        """Say what a far price would pay."""
+        await self._keeper.sync()
+        return pb.PreviewClearingPriceResponse(
+            impact=await self._keeper.look(partial(price_preview.impact, request)),
+            edition=self._ctx.home.directory.edition,
+        )
 
     async def VerifyClearing(self, request: object, call: Call) -> pb.VerifyClearingResponse:
         """Compare with the engine."""
@@ -138,12 +148,9 @@ class Servicer:
         await self._keeper.sync()
         is_retry = await self._keeper.look(lambda books: books.history.request(key))
         if request.member and fields.number(request.amount, "amount") > 0 and not is_retry:
-            balances = (await self._ctx.home.client.portfolios(request.member))[0].balances
-            free = next(
-                (b.withdrawable for b in balances if b.currency == request.currency.upper()), "0"
+            await require_at_home(
+                self._ctx, request.member, request.currency.upper(), request.amount
             )
-            if Decimal(request.amount) > Decimal(free):
-                raise fields.refused(f"cannot post {request.amount}: {free} is withdrawable")
         return await self._submit(request, call)
 
     async def ExerciseOption(self, request: pb.ExerciseOptionRequest, call: Call) -> Any:

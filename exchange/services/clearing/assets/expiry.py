@@ -13,6 +13,7 @@ from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.assets import bonds, options
 from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import open_in, settle
@@ -74,9 +75,10 @@ def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -
     books.command("retire", f"expiry of {instrument.symbol}", instrument=key, price=price)
 
 
-def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
-    """Check a final settlement price. It also settles the contracts that wait for it."""
-    contract = books.market.instrument(request.symbol)
+def settled_by(
+    books: Books, contract: Instrument
+) -> tuple[bool, list[Instrument], dict[str, Effect]]:
+    """What a final price settles: the contract itself, waiting options, and refused retirements."""
     withheld = {
         key: effect
         for key, effect in books.effects.items()
@@ -93,6 +95,13 @@ def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
     is_live = contract.instrument_id in books.expiries and contract.asset_class != AssetClass.BOND
     has_expired = contract.expiry_ts_ns <= books.now_ns
     is_own = withheld or (is_live and (has_expired or not waiting))
+    return bool(is_own), waiting, withheld
+
+
+def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
+    """Check a final settlement price. It also settles the contracts that wait for it."""
+    contract = books.market.instrument(request.symbol)
+    is_own, waiting, withheld = settled_by(books, contract)
     if not (is_own or waiting):
         raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
     priced = books.market.instruments.get(contract.option.underlying_id, contract)

@@ -38,6 +38,9 @@ def declare(books: Books, request: pb.DeclareDefaultRequest) -> Plan:
         summary = f"{request.member} is in default; {request.successor} takes over its positions"
         if any(account in accounts for account, _ in books.perpetual_costs):
             summary += ", except perpetuals, which stay open on their own margin"
+        doubts = (valuation_price.doubt(books, *held) for held in _priced(books, member))
+        if why := next(filter(None, doubts), ""):
+            summary += f", but not yet: the close-out waits, as {why}; see `exctl clearing status`"
         return summary
 
     return apply
@@ -86,7 +89,8 @@ def _has_prices(books: Books, member: int) -> bool:
             books.price_waits.put(
                 ("default", member),
                 f"the close-out of {books.market.members[member]} waits, as {why}; state it with "
-                f"`exctl marks set {instrument.symbol} --mark PRICE`",
+                f"`exctl marks set {instrument.symbol} --mark PRICE --valid 1h`, "
+                "and --clear it afterwards",
             )
             return False
     books.price_waits.drop(("default", member))

@@ -27,6 +27,7 @@ from exchange.venue import document
 from exchange.venue.apply import plan, send
 from exchange.venue.changes import Change
 from exchange.venue.document import Schedule, Source, Venue
+from exchange.venue.far_prices import preview_prices
 from exchange.venue.sections import Key, Section, keys_in
 from exchange.venue.state import export, read_details, read_state, venue_of
 
@@ -288,6 +289,8 @@ async def _apply(call: Call, source: Source, params: Previewed) -> SettingChange
             await send(changes)
         except ClientError as error:
             raise _stopped(problem_of(error), changes.items) from None
+    elif impact := (await preview_prices(changes, call.ctx.client))[0]:
+        changes.warnings.append(impact)
     return SettingChanges(rows, changes.warnings, preview_id, not params.validate_only)
 
 

@@ -35,6 +35,10 @@ async def test_the_home_shard_goes_last_if_there_are_sub_accounts(venue):
     await exctl(venue, *UPGRADE)
     await venue.stop_shard("s2")
     assert "active already" in await exctl(venue, *UPGRADE)
+    how = "--shard", "s1", "--reason", "test", "--yes", "--account"
+    await exctl(venue, "kill", "engage", *how, "alice/alice")
+    said = await exctl(venue, "kill", "release", *how, "alice/alice.bot", code=REFUSED)
+    assert "on its main account alice/alice;" in said
 
 
 async def test_without_sub_accounts_the_home_shard_may_go_first(venue):

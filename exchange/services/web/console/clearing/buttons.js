@@ -1,12 +1,20 @@
 // Buttons that change the books, or move files.
-import { api, ask, html, toast, useRef, useState } from "../kit.js";
+import { api, ask, confirmed, html, toast, useRef, useState } from "../kit.js";
 import { token } from "../lib/api.js";
+
+/** False if the price is far from the valuation price and the user declines it. */
+async function acceptsPrice({ price, symbol, obligationId }) {
+  const query = new URLSearchParams({ price, ...(obligationId ? { obligationId } : { symbol }) });
+  const { impact } = await api("GET", `/clearing/price-preview?${query}`);
+  return !impact || confirmed({ title: `Use the price ${price}?`, text: impact, tone: "danger" });
+}
 
 /** `button(label, path, dialog, toBody)` asks and posts; `version` counts the changes made. */
 export function useChanges(allowed) {
   const [version, setVersion] = useState(0);
   function button(label, path, dialog, toBody = (values) => values) {
     async function onSubmit(values, requestId) {
+      if (values.price && !(await acceptsPrice(toBody(values)))) return false;
       toast((await api("POST", `/clearing/${path}`, { ...toBody(values), requestId })).summary);
       setVersion((old) => old + 1);
     }
