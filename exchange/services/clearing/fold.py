@@ -45,7 +45,6 @@ from exchange.services.clearing.assets import (
     exercises,
     fixing,
     option_adjustments,
-    stale_prices,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
 from exchange.services.clearing.books import valuation_price
@@ -181,7 +180,6 @@ class _Command:
             exercises.book(self._books, self._exercised)
         if self._is_ours:
             corporate_actions.advance(self._books)
-        stale_prices.send(self._books)
         if self._is_ours or (self._books.price_waits and self._changes_prices()):
             default.advance(self._books)
 
@@ -196,13 +194,9 @@ class _Command:
             case ValuationChanged():
                 is_stated = bool(self._request_id) or self._ends_day
                 valuation_price.follow_guard(books, event, is_stated=is_stated)
-                if not (self._is_ours or self._split_unit):
-                    stale_prices.follow(books, event)
             case MarkChanged(mark=mark) if event.until_ts_ns:
                 key = book_id(books, self._shard, mark.instrument_id)
                 valuation_price.set_anchor(books, key, mark.mark_price)
-                if not self._is_ours:
-                    market.stale_prices.drop(key)
             case ev.InstrumentChanged(instrument=new) if not (self._split_unit or self._ends_day):
                 key, price = new.instrument_id, new.reference_price
                 old = market.instruments.get(key)

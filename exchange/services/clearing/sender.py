@@ -9,11 +9,9 @@ from typing import Any
 
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, TransferLeg
-from exchange.api.v1.margin_service_pb2 import Mark
 from exchange.client import kill_target
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
-from exchange.model.notation.price_scale import PriceScale
 from exchange.model.store.namespaces import EX_DATES, INDICES
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
@@ -122,12 +120,6 @@ class Sender:
     async def reprice(self, instrument: int, price: int) -> None:
         """Set a reference price."""
         await self._update(instrument, reference_price=price)
-
-    async def lapse_mark(self, instrument: int, price: int) -> None:
-        """Supply a mark that lapses at once."""
-        shown = PriceScale.of(self._market.instruments[instrument]).text(price)
-        mark = Mark(symbol=self._symbol(instrument), mark_price=shown)
-        await self._client.set_marks([mark], 1, request_id=self._id)
 
     async def retire(self, instrument: int, price: int) -> None:
         """Retire an instrument; `price` is a future's final settlement price, or 0."""

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from exchange.model.command import EpochStarted
+from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk_command import BustTrade
+from exchange.model.units import CASH_SCALE
 
 
 def trade(market, buyer, seller, what):
@@ -234,3 +236,17 @@ def test_a_second_dip_gets_its_own_wait_while_another_market_waits(perps):
     index(perps, 100)
     perps.advance("45s")
     assert index(perps, 89) == []
+
+
+def test_a_larger_quote_still_closes_its_position_on_a_stale_index(perps):
+    perps.submit("short", "P", "buy", 15, 99)
+    perps.set_mark("P")
+    assert prices(perps.submit("long", "P", "sell", 4, 99).trades) == [("short", 99)]
+    assert [one.qty for one in perps.open_orders("short")] == [10]
+
+
+def test_a_gap_warns_once_while_the_liquidation_waits(perps):
+    events = []
+    for price in (89, 88):
+        events += perps.set_mark("P", index=price).events + perps.advance("1s").events
+    assert [x.equity // CASH_SCALE for x in events if isinstance(x, MarginWarning)] == [-10]

@@ -14,13 +14,13 @@ from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.price_guard import restart_guard
+from exchange.engine.reference.risk.price_guard import convert_guard
 from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Side, TimeInForce, TrailUnit
-from exchange.model.event import Restated, TermsChanged
+from exchange.model.event import InstrumentChanged, Restated, TermsChanged
 from exchange.model.market.corporate_action import ApplyExDate, LastPriceAdjusted, SplitInstrument
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import POSITION_MAX
@@ -149,7 +149,8 @@ def _apply(state: State, out: Emitter, command: ApplyExDate) -> None:
     if not command.dividend:
         split_holdings(state, out, _as_split(command))
     listing = state.listings[command.instrument_id]
-    if command.dividend and listing.session.has_traded and state.rules_version >= RULES_10:
+    is_priced = listing.session.has_traded or listing.guard.valuation.is_stale
+    if command.dividend and is_priced and state.rules_version >= RULES_10:
         _lower_prices(state, out, listing, command.dividend)
     orders = [state.orders[one] for one in listing.book.queued_ids()]
     # Bids first, so that the book never crosses; best price first, so that priority is kept.
@@ -183,11 +184,17 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
         return price and max(price - dividend, listing.instrument.tick_size)
 
     aside = set_aside(state, listing)
-    listing.session.dynamic_base = listing.last_price
-    listing.last_price = lowered(listing.last_price)
-    out.emit(LastPriceAdjusted(listing.instrument.instrument_id, listing.last_price))
-    convert_session(state, listing, lowered)
-    restart_guard(state, out, listing, lowered(listing.guard.valuation.price))
+    if listing.session.has_traded:
+        listing.session.dynamic_base = listing.last_price
+        listing.last_price = lowered(listing.last_price)
+        out.emit(LastPriceAdjusted(listing.instrument.instrument_id, listing.last_price))
+        convert_session(state, listing, lowered)
+    if listing.guard.valuation.is_stale:  # a reference price from clearing would be trusted
+        tick = listing.instrument.tick_size
+        reference = lowered(listing.guard.valuation.price) // tick * tick
+        listing.instrument = replace(listing.instrument, reference_price=reference)
+        out.emit(InstrumentChanged(0, listing.instrument))
+    convert_guard(state, out, listing, lowered(listing.guard.valuation.price))
     take_back(listing, aside)
     restart_band(listing)
     schedule_sweep(state)

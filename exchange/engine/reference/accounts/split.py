@@ -35,7 +35,7 @@ from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.risk.limits_in_force import position_limit
-from exchange.engine.reference.risk.price_guard import restart_guard
+from exchange.engine.reference.risk.price_guard import convert_guard
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.valuation import open_quantities
@@ -125,7 +125,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     for option in listing.options.values():
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
-    restart_guard(state, out, listing, _kept(listing, command, listing.guard.valuation.price))
+    convert_guard(state, out, listing, _kept(listing, command, listing.guard.valuation.price))
     take_back(listing, aside, ratio)
     schedule_sweep(state)
 

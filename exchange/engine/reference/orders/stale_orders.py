@@ -13,6 +13,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.unfunded import shrink
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
 from exchange.engine.reference.risk.price_protection import tighter
@@ -112,10 +113,10 @@ def _drop_opening(state: State, out: Emitter, listing: Listing, met: list[Order]
         if not (listing.perpetual or owner in state.risk.margin_accounts):
             continue
         room = rooms.setdefault(owner, closable(state, owner, listing, order.side))
-        if order.leaves_qty <= room or order.flags & OrderFlag.REDUCE_ONLY:
-            rooms[owner] -= order.leaves_qty
-        else:
-            cancel(state, out, order, CancelReason.STALE_PRICE)
+        if order.leaves_qty > room and not order.flags & OrderFlag.REDUCE_ONLY:
+            qty = room - room % listing.instrument.lot_size
+            shrink(state, out, order, qty, CancelReason.STALE_PRICE)
+        rooms[owner] -= order.leaves_qty
 
 
 def drop_crossing_orders(state: State, out: Emitter, listing: Listing) -> None:

@@ -29,7 +29,7 @@ from exchange.engine.reference.perpetuals.insurance import (
     pay_fund,
     share_losses,
 )
-from exchange.engine.reference.perpetuals.margin_warnings import warn_some
+from exchange.engine.reference.perpetuals.margin_warnings import warn, warn_some
 from exchange.engine.reference.perpetuals.order_checks import price_through
 from exchange.engine.reference.perpetuals.pools import (
     PoolWorth,
@@ -95,6 +95,9 @@ def _visit_next(state: State, out: Emitter) -> None:
     if not _step(state, out, pool):
         turn.instrument_id += 1
         turn.visits -= 1
+        is_news = state.rules_version >= RULES_11 and pool not in state.perpetuals.warned
+        if is_news and (worth := worth_of(state, pool)).gross and worth.surplus < 0:
+            warn(state, out, pool)  # it waits, so its owner can still add margin
     elif state.rules_version >= RULES_11 and worth_of(state, pool).surplus >= 0:
         turn.visits -= 1  # or a round would count a carried deficit twice
 

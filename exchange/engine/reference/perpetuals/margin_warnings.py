@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.perpetuals.books import PoolId
 from exchange.engine.reference.perpetuals.pools import open_positions, value_of, worth_of
 from exchange.engine.reference.state import State
 from exchange.model.money.perpetual import SLICE_WARNINGS, WARNING_REPEAT_NS, MarginWarning
@@ -11,19 +12,25 @@ from exchange.model.money.perpetual import SLICE_WARNINGS, WARNING_REPEAT_NS, Ma
 
 def warn_some(state: State, out: Emitter) -> bool:
     """Send one slice of warnings; returns whether there were any."""
-    books, again_ns = state.perpetuals, later(state.now_ns, WARNING_REPEAT_NS)
+    books = state.perpetuals
     pools = books.unwarned[:SLICE_WARNINGS]
     for pool in pools:
         books.unwarned.remove(pool)
-        books.warned[pool] = again_ns
-        if again_ns > state.now_ns:
-            state.timers.discard(again_ns, TimerKind.MARGIN_WARNING, pool.account_id)
-            state.timers.add(again_ns, TimerKind.MARGIN_WARNING, pool.account_id)
-        largest = max(open_positions(state, pool), key=lambda x: abs(value_of(state, x)))
-        whose = (pool.account_id, largest.instrument_id, int(largest.is_isolated))
-        worth, currency = worth_of(state, pool), state.listings[pool.wallet_id].instrument.currency
-        out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency))
+        warn(state, out, pool)
     return bool(pools)
+
+
+def warn(state: State, out: Emitter, pool: PoolId) -> None:
+    """Warn a pool that has positions."""
+    books, again_ns = state.perpetuals, later(state.now_ns, WARNING_REPEAT_NS)
+    books.warned[pool] = again_ns
+    if again_ns > state.now_ns:
+        state.timers.discard(again_ns, TimerKind.MARGIN_WARNING, pool.account_id)
+        state.timers.add(again_ns, TimerKind.MARGIN_WARNING, pool.account_id)
+    largest = max(open_positions(state, pool), key=lambda x: abs(value_of(state, x)))
+    whose = (pool.account_id, largest.instrument_id, int(largest.is_isolated))
+    worth, currency = worth_of(state, pool), state.listings[pool.wallet_id].instrument.currency
+    out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency))
 
 
 def warning_is_due(state: State, _out: Emitter, account_id: int) -> None:

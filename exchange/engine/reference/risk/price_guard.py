@@ -69,6 +69,14 @@ def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
     publish(state, out, listing, replace(valuation, withheld_price=0))
 
 
+def convert_guard(state: State, out: Emitter, listing: Listing, price: int) -> None:
+    """Go on after a split or dividend. A stale price stays stale."""
+    if listing.guard.valuation.is_stale:
+        publish(state, out, listing, pinned(listing, price, is_stale=True))
+    else:
+        restart_guard(state, out, listing, price)
+
+
 def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
     """Prices were supplied or removed."""
     if listing.perpetual or state.rules_version < RULES_11:

@@ -28,7 +28,8 @@ def would_open(state: State, account_id: int, listing: Listing, more: int) -> st
         f"{decimal_text(max(room, 0), instrument.qty_decimals)} more {instrument.symbol}"
     )
     is_taken = abs(more) <= (-held if more > 0 else held)
-    return text + "; cancel another closing order first" * is_taken
+    fix = "; replace its other closing order" if instrument.base_asset else "; flag it reduce-only"
+    return text + fix * is_taken
 
 
 def fit_account(state: State, out: Emitter, account_id: int, instrument_id: int = 0) -> None:

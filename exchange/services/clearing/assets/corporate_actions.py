@@ -19,7 +19,6 @@ from exchange.services.clearing.assets import (
     ex_date_holds,
     expiry,
     options,
-    stale_prices,
 )
 from exchange.services.clearing.assets.option_adjustments import Exchange, adjust, lower_strike
 from exchange.services.clearing.books import valuation_price
@@ -138,7 +137,6 @@ def on_split(books: Books, instrument: Instrument, ratio: Fraction) -> None:
         if action.instrument == instrument.instrument_id and action.status == "ex":
             since = Fraction(*action.split_since) * ratio
             books.actions.put(action.id, action).split_since = since.as_integer_ratio()
-    stale_prices.carry(books, instrument, 1 / ratio)
     finish(books, instrument, "split", "stock_dividend")
 
 
@@ -168,7 +166,6 @@ def on_retired(books: Books, target: Instrument) -> None:
     books.pay("cash in lieu", _label(action), currency, in_lieu)
     transform(books, target, acquirer, ratio)
     market.valuations.drop(target.instrument_id)
-    market.stale_prices.drop(target.instrument_id)
     if books.has_rules_11(target):  # the engine reports the end of both only after this
         market.supplied.drop(target.instrument_id)
     market.set_mark(target.instrument_id, price, books.head)
@@ -255,7 +252,7 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     )
     valuation_price.convert_anchor(books, instrument, after / mark)
     price = books.market.set_mark(key, after // tick * tick, books.head)
-    if not stale_prices.carry(books, instrument, after / mark):
+    if not valuation_price.valuation_of(books, key).is_stale:  # the engine lowers that by itself
         books.command("reprice", reason, instrument=key, price=price)
     if action.kind == "cash_dividend":
         return

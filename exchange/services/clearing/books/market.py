@@ -27,8 +27,6 @@ class Market:
         traded_on: the shard whose terms and phase of an instrument count; absent = home.
         supplied: the marks from a service that are not stale.
         valuations: the engine's guard prices.
-        stale_prices: each stale price as an ex-date has adjusted it, until the engine has it, and
-            whether it is on its way there.
         moving_until: when each guard price that follows the market counts as having reached it.
         anchors: the last price of each instrument that did not come from trades alone.
         former_guards: the guard prices from which the market has led to the anchor, oldest first.
@@ -49,7 +47,6 @@ class Market:
         self.margin_terms = Stored(db, "margin_terms", int, MarginTerms)
         self.supplied = Stored(db, "supplied", int, MarkChanged)
         self.valuations = Stored(db, "valuation", int, ValuationChanged)
-        self.stale_prices = Stored(db, "stale_price", int, tuple[int, bool])
         self.moving_until = Stored(db, "moving_until", int, int)
         self.anchors = Stored(db, "anchor", int, StatedPrice)
         self.former_guards = Stored(db, "former_guards", int, tuple[StatedPrice, ...])

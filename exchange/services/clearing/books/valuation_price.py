@@ -6,8 +6,6 @@ from collections import Counter
 from collections.abc import Container
 from fractions import Fraction
 
-from msgspec.structs import replace
-
 from exchange.engine.reference.risk.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus
@@ -35,12 +33,8 @@ NO_ANCHOR = StatedPrice(0, 0)
 
 
 def valuation_of(books: Books, key: int) -> ValuationChanged:
-    """The engine's guard price, or the stale price that it is yet to get after an ex-date."""
-    valuation = books.market.valuations.get(key, ValuationChanged(key))
-    price, _ = books.market.stale_prices.get(key, (0, False))
-    if not price:
-        return valuation
-    return replace(valuation, price=price, low=price, high=price, is_stale=1)
+    """The engine's guard price."""
+    return books.market.valuations.get(key, ValuationChanged(key))
 
 
 def add_listing(books: Books, state: State, key: int) -> Listing:
@@ -84,7 +78,7 @@ def open_interest(books: Books, instrument: Instrument) -> int:
 def doubt(books: Books, instrument: Instrument, qty: int) -> str:
     """Why nothing may be paid on a quantity at `price_of`; "" if it may."""
     market, key = books.market, instrument.instrument_id
-    supplied = None if key in market.stale_prices else market.supplied.get(key)
+    supplied = market.supplied.get(key)
     is_checked = books.has_rules_11(instrument) and instrument.status == InstrumentStatus.ACTIVE
     if not (qty and is_checked) or (supplied and supplied.mark.mark_price):
         return ""

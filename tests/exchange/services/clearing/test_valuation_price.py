@@ -177,7 +177,7 @@ async def test_a_stale_price_stays_stale_over_a_dividend(desk, day, protection_b
         await desk.admin.close_session()
     await desk.go(10)
     if day == "closed":
-        assert await valuation(desk) == (104, True)
+        assert await valuation(desk) == (102, True)
         await desk.venue.restart("clearing")
         await desk.admin.open_session()
         await desk.idle()

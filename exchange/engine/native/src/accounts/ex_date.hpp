@@ -106,11 +106,17 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
 inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   auto lowered = [&](int64_t price) { return price ? std::max(price - dividend, l.instrument.tick_size) : 0; };
   SetAside aside = set_aside(s, l);
-  l.session.dynamic_base = l.last_price;
-  l.last_price = lowered(l.last_price);
-  out.emit(LastPriceAdjusted{l.id(), l.last_price});
-  convert_session(s, l, lowered);
-  restart_guard(s, out, l, lowered(l.guard.valuation.price));
+  if (l.session.has_traded) {
+    l.session.dynamic_base = l.last_price;
+    l.last_price = lowered(l.last_price);
+    out.emit(LastPriceAdjusted{l.id(), l.last_price});
+    convert_session(s, l, lowered);
+  }
+  if (l.guard.valuation.is_stale) {  // a reference price from clearing would be trusted
+    l.instrument.reference_price = lowered(l.guard.valuation.price) / l.instrument.tick_size * l.instrument.tick_size;
+    out.emit(InstrumentChanged{0, l.instrument});
+  }
+  convert_guard(s, out, l, lowered(l.guard.valuation.price));
   take_back(l, aside, 1, 1);
   restart_band(l);
   schedule_sweep(s);
@@ -119,7 +125,7 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);
   if (!c.dividend) split_holdings(s, out, as_split(c));
   Listing& l = *s.listing(c.instrument_id);
-  if (c.dividend && l.session.has_traded && s.rules_version >= kRules10) lower_prices(s, out, l, c.dividend);
+  if (c.dividend && (l.session.has_traded || l.guard.valuation.is_stale) && s.rules_version >= kRules10) lower_prices(s, out, l, c.dividend);
   std::vector<Order*> orders;
   for (BookSide* side : {&l.book.bids, &l.book.asks})
     for (auto& rung : side->rungs)

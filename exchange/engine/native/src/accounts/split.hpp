@@ -174,7 +174,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     option->option_state.split_den = static_cast<uint32_t>(den);
   }
   expire_supplied(s, out, l);
-  restart_guard(s, out, l, kept_price(l, c, l.guard.valuation.price));
+  convert_guard(s, out, l, kept_price(l, c, l.guard.valuation.price));
   take_back(l, aside, c.num, c.den);
   schedule_sweep(s);
 }

@@ -12,7 +12,7 @@ inline bool is_in_reach(int side, int64_t price, int64_t resting) {
 
 // The worst price at which an incoming order executes in continuous trading, 0 = any: its limit;
 // without one its reach (R8.7), and never beyond the static band (R7.1).
-inline int64_t bound_of(const Listing& l, const Order* incoming) {
+[[gnu::always_inline]] inline int64_t bound_of(const Listing& l, const Order* incoming) {
   if (incoming->price) return incoming->price;
   Band band = l.band();
   int64_t cap = l.within_band(incoming->side, incoming->cap_price());

@@ -41,7 +41,7 @@ inline int64_t affordable_qty(const Listing& l, const Order* incoming, const Ord
     execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty,
             incoming->side);
   }
-  if (lowest) watch_decline(s, out, l, lowest);
+  if (lowest && l.session.rules.breaker_scope != BreakerScope::NONE_) watch_decline(s, out, l, lowest);
 }
 // Trades a live incoming order that is not in the book until it is done or does not cross.
 [[gnu::always_inline]]

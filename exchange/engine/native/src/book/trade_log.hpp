@@ -52,7 +52,7 @@ class TradeLog {
     dropped_ -= blocks * kMarked;
   }
   // The trade `next_id`; `currency` is the number of its currency.
-  void add(const TradeRecord& r, uint32_t currency) {
+  [[gnu::always_inline]] void add(const TradeRecord& r, uint32_t currency) {
     if (size_ % kMarked == 0) marks_.push_back(static_cast<size_t>(bytes_.end() - bytes_.begin()));
     uint64_t words[kWords] = {static_cast<uint64_t>(r.price),
                               static_cast<uint64_t>(r.qty),

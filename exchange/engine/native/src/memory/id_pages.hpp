@@ -80,7 +80,7 @@ class IdPages {
 
  private:
   static constexpr int kShift = 12;
-  static constexpr uint32_t kMask = (1 << kShift) - 1, kFew = 256, kMany = 1024;
+  static constexpr uint32_t kMask = (1 << kShift) - 1, kFew = 256, kMany = 384;
   static constexpr uint64_t kGapMax = 1 << 12;  // pages
   struct Listed {
     uint32_t at, value;  // value 0 = erased
@@ -99,10 +99,7 @@ class IdPages {
       return found != listed.end() && found->at == at ? found->value : 0;
     }
     [[gnu::noinline]] void put_listed(uint32_t at, uint32_t value) {
-      if (listed.empty() || listed.back().at < at) [[likely]]  // ids mostly come in order
-        listed.push_back({at, value});
-      else
-        listed.insert(place_of(at), {at, value});
+      listed.insert(place_of(at), {at, value});
       if (listed.size() > kMany) make_dense();
     }
     void make_dense() {

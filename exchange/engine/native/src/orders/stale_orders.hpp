@@ -4,6 +4,7 @@
 #pragma once
 
 #include "book/availability.hpp"
+#include "orders/unfunded.hpp"
 #include "risk/stale_positions.hpp"
 
 namespace lockstep {
@@ -88,10 +89,9 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
   std::map<uint32_t, i128> rooms;
   for (Order* o : met) {
     i128& room = rooms.try_emplace(o->account_id, closable(s, o->account_id, l, o->side)).first->second;
-    if (o->leaves_qty <= room || o->flags & OrderFlag::REDUCE_ONLY_)
-      room -= o->leaves_qty;
-    else
-      cancel(s, out, o, CancelReason::STALE_PRICE_);
+    if (o->leaves_qty > room && !(o->flags & OrderFlag::REDUCE_ONLY_))
+      shrink(s, out, o, room - room % l.instrument.lot_size, CancelReason::STALE_PRICE_);
+    room -= o->leaves_qty;
   }
 }
 

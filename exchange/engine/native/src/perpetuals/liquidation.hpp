@@ -162,6 +162,8 @@ inline void visit_next(State& s, Emitter& out) {
   PoolId pool = (next == endangered.end() ? endangered.begin() : next)->first;
   bool is_done = !liquidation_step(s, out, pool);
   turn = {turn.due_ns, turn.visits - is_done, pool.account_id, pool.wallet_id, pool.instrument_id + is_done};
+  if (is_done && s.rules_version >= kRules11 && !s.perpetuals.warned.contains(pool))
+    if (PoolWorth w = worth_of(s, pool); w.gross && w.surplus().negative()) warn(s, out, pool);  // it waits, so its owner can still add margin
   // Otherwise a round would count a carried deficit twice.
   if (!is_done && s.rules_version >= kRules11 && !worth_of(s, pool).surplus().negative()) --turn.visits;
 }

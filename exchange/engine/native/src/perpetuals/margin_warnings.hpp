@@ -5,24 +5,30 @@
 
 namespace lockstep::perp {
 
+// Warns a pool that has positions.
+[[gnu::noinline]] inline void warn(State& s, Emitter& out, const PoolId& pool) {
+  PerpetualBooks& books = s.perpetuals;
+  uint64_t again_ns = later(s.now_ns(), kWarningRepeatNs);
+  books.warned[pool] = again_ns;
+  if (Timer timer{again_ns, TimerKind::MARGIN_WARNING, pool.account_id}; again_ns > s.now_ns()) {
+    s.timers.erase(timer);
+    s.timers.insert(timer);
+  }
+  std::pair<Int256, uint32_t> largest;
+  for (auto& [id, p] : books.of(pool.account_id).positions)
+    if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), id};
+  PoolWorth w = worth_of(s, pool);
+  out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency});
+}
+
 // Sends one slice of warnings; returns whether there were any.
 inline bool warn_some(State& s, Emitter& out) {
   PerpetualBooks& books = s.perpetuals;
-  uint64_t again_ns = later(s.now_ns(), kWarningRepeatNs);
   uint32_t count = 0;
   for (; count < kSliceWarnings && !books.unwarned.empty(); ++count) {
     PoolId pool = *books.unwarned.begin();
-    books.warned[pool] = again_ns;
+    warn(s, out, pool);
     classify(s, pool);
-    if (Timer timer{again_ns, TimerKind::MARGIN_WARNING, pool.account_id}; again_ns > s.now_ns()) {
-      s.timers.erase(timer);
-      s.timers.insert(timer);
-    }
-    std::pair<Int256, uint32_t> largest;
-    for (auto& [id, p] : books.of(pool.account_id).positions)
-      if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), id};
-    PoolWorth w = worth_of(s, pool);
-    out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency});
   }
   return count > 0;
 }

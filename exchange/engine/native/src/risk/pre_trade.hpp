@@ -270,12 +270,12 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
 }
 
 // The rungs for what a replace makes of a live order; what only reduces passes.
+[[gnu::always_inline]]
 inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
                              const OrderTerms& terms, uint32_t session_id, const NewOrder* converted) {
   Listing& l = *s.listing(o->instrument_id);
   if (is_held(s, o)) [[unlikely]] return R::RESTRICTED_;
-  bool keeps = price == o->price && terms == o->terms() && !converted;
-  if (keeps && order_qty <= o->order_qty) return 0;
+  if (order_qty <= o->order_qty && price == o->price && !converted && terms == o->terms()) return 0;
   if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
   if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
   const AccountLimits* limits = limits_of(s, o->account_id);

@@ -57,6 +57,11 @@ inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
   publish(s, out, l, l.perpetual || l.is_retired() ? ValuationChanged{l.id()} : v);
 }
 
+// Goes on after a split or dividend. A stale price stays stale.
+inline void convert_guard(State& s, Emitter& out, Listing& l, int64_t price) {
+  l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
+}
+
 inline bool is_quoted(Listing& l) {
   int64_t bid = l.book.bids.best_price(), ask = l.book.asks.best_price();
   return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.width_at(bid);
