@@ -74,7 +74,7 @@ struct Int256 {
     return std::strong_ordering::equal;
   }
 
-  [[gnu::always_inline]] Int256& operator+=(const Int256& o) {
+  Int256& operator+=(const Int256& o) {
     Carry carry = add_word(0, w[0], o.w[0]);
     carry = add_word(carry, w[1], o.w[1]);
     carry = add_word(carry, w[2], o.w[2]);

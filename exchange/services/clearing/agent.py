@@ -38,6 +38,8 @@ ROUND_MAX = 200
 HOLDS_AT_ONCE = 32
 RETRY_S = 1.0
 DEBT_SCAN_S = 1.0
+DEBT_SCAN_SHARE = 0.05
+"""The most of its time that the service spends on looking for debts."""
 TICK_S = 30.0
 """The least time between two clock records, in case this host's clock is ahead of the log's."""
 
@@ -112,11 +114,11 @@ class Agent:
 
     async def _watch_debts(self, pause_s: float) -> float:
         """The scan reads every balance, so a busy market defers it. Returns the next pause."""
-        if (wait_s := self._next_scan - time.monotonic()) > 0:
+        if (wait_s := self._next_scan - (began := time.monotonic())) > 0:
             return min(pause_s, wait_s)
         for name, problem in (await self._keeper.look(debt_alarms)).items():
             self._ctx.alarm(name, problem)
-        self._next_scan = time.monotonic() + DEBT_SCAN_S
+        self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
         return pause_s
 
     def _raise_alarms(self, work: _Work) -> None:

@@ -91,7 +91,7 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
   }
   return perp::refuse_ticket(s, l, {o->account_id, o->side, o->flags, qty, r.price, o->order_id}, o->is_waiting ? r.terms.stop_price : 0);
 }
-[[gnu::always_inline]] inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
+inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
   if (Reason why = refuse_replace_in(l.phase, r.is_reduction())) return why;
   if (r.order->is_suspended() && s.rules_version < kRules10) return R::ORDER_SUSPENDED_;
   if (!r.changed.price_scaled != !l.scale_flag && r.names_prices()) return R::PRICE_SCALE_MISMATCH_;

@@ -270,7 +270,6 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
 }
 
 // The rungs for what a replace makes of a live order; what only reduces passes.
-[[gnu::always_inline]]
 inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
                              const OrderTerms& terms, uint32_t session_id, const NewOrder* converted) {
   Listing& l = *s.listing(o->instrument_id);
