@@ -12,11 +12,13 @@ A value is the row's integers in decimal, separated by spaces.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.feeds.index.index_keys import KEY, accounts_of
+from exchange.model.batches import event_columns
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass
@@ -28,7 +30,7 @@ LISTING, FUNDING, OF_TRADES, OTHER = b"L", b"F", b"P", b"W"
 
 _TERMS = kinds_of(PerpetualChanged)
 _RARE = (PerpetualChanged, FundingFixed, MarginMoved, VariationSettled, TradeBusted, TradeCorrected)
-_WITHOUT_TRADES, _WITH_TRADES = kinds_of(*_RARE), kinds_of(*_RARE, Trade, TradeFees)
+_WITHOUT_TRADES, _WITH_TRADES = kinds_of(*_RARE), kinds_of(*_RARE, TradeFees)
 _REVISIONS = kinds_of(TradeBusted, TradeCorrected)
 
 
@@ -48,6 +50,13 @@ class FundingRow(NamedTuple):
     rate: int
     mark: int
     open_interest: int
+
+
+class _Trade(NamedTuple):
+    seq: int
+    command_no: int
+    trade_id: int
+    instrument_id: int
 
 
 def letter_of(kind: int) -> bytes:
@@ -91,7 +100,12 @@ class PerpetualKeys:
         if not self.listed_at:
             return []
         trades = any(number in self.listed_at for _, number, _ in batch.overview.concerned.trades)
-        keys, trade, trade_command = [], None, 0
+        keys = []
+        made = (
+            [*map(_Trade._make, event_columns.rows([batch], Trade, *_Trade._fields))]
+            if trades
+            else []
+        )
         revised = {  # the P&L of a bust or correction comes before its event
             command: event.trade_id
             for _, command, event in batch.of_kinds(_REVISIONS)
@@ -99,8 +113,6 @@ class PerpetualKeys:
         }
         for seq, command, event in batch.of_kinds(_WITH_TRADES if trades else _WITHOUT_TRADES):
             match event:
-                case Trade():
-                    trade, trade_command = event, command
                 case PerpetualChanged(terms=terms) if self.listed_at[terms.instrument_id] == seq:
                     keys.append((KEY.pack(LISTING, terms.instrument_id, seq), b""))
                 case FundingFixed():
@@ -109,7 +121,9 @@ class PerpetualKeys:
                         (KEY.pack(FUNDING, event.instrument_id, event.funding_ts_ns), value)
                     )
                 case _:
-                    last = trade if command == trade_command else None
+                    before = bisect_left(made, (seq,))
+                    is_own = before and made[before - 1].command_no == command
+                    last = made[before - 1] if is_own else None
                     rows = _income(event, batch.head.ts_ns, last, revised.get(command, 0))
                     keys += [
                         (KEY.pack(letter_of(row.kind), account_id, seq), _value(row))
@@ -119,7 +133,7 @@ class PerpetualKeys:
         return keys
 
 
-def _income(event: Event, ts_ns: int, trade: Trade | None, revised: int) -> dict[int, Income]:
+def _income(event: Event, ts_ns: int, trade: _Trade | None, revised: int) -> dict[int, Income]:
     """By account. `trade` is the last one that the command made, and `revised` one it changed."""
     match event:
         case MarginMoved(isolated=0, instrument_id=number):

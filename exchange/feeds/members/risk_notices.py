@@ -126,7 +126,8 @@ class RiskNotices:
         """Fold one batch."""
         if not batch.kinds & _NOTICED.mask:
             return
-        for seq, _, event in batch.of_kinds(_WITH_TRADES):
+        may_deleverage = forced.DELEVERAGING.encode() in batch.raw  # trades are slow to decode
+        for seq, _, event in batch.of_kinds(_WITH_TRADES if may_deleverage else _NOTICED):
             if isinstance(event, Trade):  # a deleveraging shares the batch of its liquidation
                 if found := _deleveraging_notice(event, seq, batch.head.ts_ns, self._directory):
                     self._keep(found)
