@@ -370,8 +370,10 @@ def test_streams_can_be_followed_from_the_past(exctl: Exctl) -> None:
 
 def test_the_data_directory_is_read_beside_the_running_node(exctl: Exctl, up: Up) -> None:
     data = ("--data", str(up.data))
-    created = exctl.json("snapshot", "create")
-    digest = exctl.json("digest")
+    for _ in range(20):  # a timer of an earlier test may log an entry between the two
+        created, digest = exctl.json("snapshot", "create"), exctl.json("digest")
+        if created["log_index"] == digest["log_index"]:
+            break
     listed = exctl.json("snapshot", "list", *data)["snapshots"]
     verified = exctl.json("snapshot", "verify", *data)["snapshots"]
     report = exctl.json("journal", "verify", *data)

@@ -167,10 +167,10 @@ class Agent:
         outcome = pb.ClearingCommandOutcome(request_id=new_id(), command_id=key)
         sender = Sender(self._ctx, self._keeper.market, key, effect)
         try:
-            await getattr(sender, effect.action)(**effect.arguments)
+            is_skipped = await getattr(sender, effect.action)(**effect.arguments)
             if effect.action == "rename":  # later commands need the new symbol
                 await self._keeper.sync()
-            if effect.action not in {"merge_indices", "empty_wallets"}:
+            if not is_skipped and effect.action not in {"merge_indices", "empty_wallets"}:
                 return
         except (RefusedError, InvalidRequestError) as error:
             is_moot = error.reason in _ALREADY_DONE or effect.action == "close"

@@ -121,6 +121,13 @@ class Sender:
         """Set a reference price."""
         await self._update(instrument, reference_price=price)
 
+    async def reprice_unless_stale(self, instrument: int, price: int) -> bool:
+        """Return True if nothing is sent: the engine has lowered a stale price by itself."""
+        (valuation,) = await self._client.valuations([self._symbol(instrument)])
+        if not valuation.is_stale:
+            await self.reprice(instrument, price)
+        return valuation.is_stale
+
     async def retire(self, instrument: int, price: int) -> None:
         """Retire an instrument; `price` is a future's final settlement price, or 0."""
         await self._update(instrument, status=InstrumentStatus.RETIRED.value, reference_price=price)

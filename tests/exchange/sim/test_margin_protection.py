@@ -72,6 +72,7 @@ def test_a_stale_holding_secures_no_replace_but_blocks_no_exit(m):
     low = m.submit("m", "B", "buy", 90, 1).order.order_id
     lapse(m, "A")
     assert m.replace("m", low, price=100).reason == "STALE_PRICE"
+    assert m.submit("m", "B", "sell", 200, 100).reason == "STALE_PRICE"
     assert not m.submit("m", "B", "sell", 100, 108).reason
     assert not m.submit("m", "B", "sell", 100, stop_price=95).reason
 
@@ -82,3 +83,13 @@ def test_a_peg_catches_up_with_unchanged_quotes(m):
     m.submit("alice", "A", "buy", 1, peg="primary")
     m.advance("1m")
     assert m.open_orders("alice")[0].price == 130
+
+
+def test_many_small_far_orders_do_not_all_count_as_closing(m):
+    trade(m, "m", "x", "A 50 100")
+    for _ in range(20):
+        assert not m.submit("m", "A", "sell", 50, 100).reason
+    m.set_mark("A", 130)
+    m.submit("friend", "A", "buy", 1_000, 120)
+    position = m.position("m", "A")
+    assert m.cash("m") + position * 130 >= abs(position) * 13

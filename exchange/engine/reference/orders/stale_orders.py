@@ -18,7 +18,7 @@ from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.requirements import Level, outright
-from exchange.engine.reference.risk.stale_positions import in_root, stale_margin
+from exchange.engine.reference.risk.stale_positions import in_root, is_exit, stale_margin
 from exchange.engine.reference.risk.valuation import Change, held_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
@@ -95,9 +95,12 @@ def _drop_unfunded(state: State, out: Emitter, listing: Listing, far: list[Order
             continue
         qty, loss = kept.get(owner, (0, 0))
         qty, loss = qty + order.leaves_qty, loss + order.leaves_qty * abs(order.price - mark)
-        if covers_loss(state, owner, Change(order.instrument_id, order.side, 0, 0), qty, loss):
+        unchanged = Change(order.instrument_id, order.side, 0, 0)
+        if covers_loss(state, owner, unchanged, qty, loss):
             kept[owner] = qty, loss
-        elif order.leaves_qty <= closable(state, owner, listing, order.side):
+        elif order.flags & OrderFlag.REDUCE_ONLY or is_exit(
+            state, owner, unchanged, order.leaves_qty
+        ):
             state.withdraw(order)
             order.price, order.last_ts_ns = protection_price(listing, order.side), state.now_ns
             out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))

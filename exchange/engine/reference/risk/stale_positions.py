@@ -53,17 +53,20 @@ def free_margin(state: State, limits: AccountLimits, currency: str) -> int:
     return spare - stale_margin(state, limits, currency)
 
 
-def needs_stale_collateral(state: State, limits: AccountLimits, change: Change) -> bool:
-    """Whether only such holdings would cover a change to the account's orders.
+def is_exit(state: State, account_id: int, change: Change, qty: int) -> bool:
+    """Whether a quantity only closes, and its side has at most a stop and a take-profit in all."""
+    held = held_qty(state, account_id, state.listings[change.instrument_id])
+    buys, sells = open_quantities(state, account_id, change.instrument_id)
+    room, total = (-held, buys) if change.side == Side.BUY else (held, sells)
+    return qty <= room and total + change.qty <= 2 * room
 
-    A position can have both a stop and a take-profit without that.
-    """
+
+def needs_stale_collateral(state: State, limits: AccountLimits, change: Change) -> bool:
+    """Whether only such holdings would cover a change to the account's orders."""
     account_id, listing = limits.account_id, state.listings[change.instrument_id]
     currency, is_margin = listing.instrument.currency, limits.account_type == AccountType.MARGIN
     if not (doubt := is_margin and stale_margin(state, limits, currency)):
         return False
-    held = held_qty(state, account_id, listing)
-    buys, sells = open_quantities(state, account_id, change.instrument_id)
-    if change.qty + (buys + 2 * held if change.side == Side.BUY else sells - 2 * held) <= 0:
+    if is_exit(state, account_id, change, change.qty):
         return False
     return 0 <= collateral(state, account_id, currency, change).spare(limits) < doubt

@@ -252,8 +252,8 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     )
     valuation_price.convert_anchor(books, instrument, after / mark)
     price = books.market.set_mark(key, after // tick * tick, books.head)
-    if not valuation_price.valuation_of(books, key).is_stale:  # the engine lowers that by itself
-        books.command("reprice", reason, instrument=key, price=price)
+    how = "reprice_unless_stale" if books.has_rules_11(instrument) else "reprice"
+    books.command(how, reason, instrument=key, price=price)
     if action.kind == "cash_dividend":
         return
     change = Exchange(worth * mark / dividend, cash=worth)

@@ -62,7 +62,7 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
     loss += i128{o->leaves_qty} * std::abs(o->price - mark);
     if (covers_loss(s, o->account_id, {l.id(), o->side, 0, {}}, qty, loss)) {
       kept[o->account_id] = {qty, loss};
-    } else if (o->leaves_qty <= closable(s, o->account_id, l, o->side)) {
+    } else if (o->flags & OrderFlag::REDUCE_ONLY_ || is_exit(s, o->account_id, {l.id(), o->side, 0, {}}, o->leaves_qty)) {
       s.withdraw(o);
       s.set_price(o, protection_price(l, o->side));
       o->last_ts_ns = s.now_ns();

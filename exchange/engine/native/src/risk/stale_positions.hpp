@@ -39,15 +39,17 @@ inline Int256 free_margin(State& s, const AccountLimits& limits, uint32_t curren
   return collateral(s, limits.account_id, currency).spare(limits) - stale_margin(s, limits, currency);
 }
 
-// Whether only such holdings would cover a change to the account's orders. A position can have both a
-// stop and a take-profit without that.
+// Whether a quantity only closes, and its side has at most a stop and a take-profit in all.
+[[gnu::cold]] inline bool is_exit(State& s, uint32_t account_id, const Change& c, i128 qty) {
+  i128 room = held_qty(s, account_id, s.at(c.instrument_id)) * (c.side == Side::BUY_ ? -1 : 1);
+  return qty <= room && open_qty(s, account_id, s.line(account_id, c.instrument_id), c.side) + c.qty <= 2 * room;
+}
+
+// Whether only such holdings would cover a change to the account's orders.
 [[gnu::noinline]] inline bool needs_stale_collateral(State& s, const AccountLimits& limits, const Change& c) {
   uint32_t currency = s.at(c.instrument_id).currency_id;
   Int256 doubt = limits.account_type == AccountType::MARGIN_ ? stale_margin(s, limits, currency) : Int256();
-  if (!doubt) return false;
-  i128 held = held_qty(s, limits.account_id, s.at(c.instrument_id));
-  i128 open = open_qty(s, limits.account_id, s.line(limits.account_id, c.instrument_id), c.side);
-  if (open + c.qty <= 2 * (c.side == Side::BUY_ ? -held : held)) return false;
+  if (!doubt || is_exit(s, limits.account_id, c, c.qty)) return false;
   Int256 spare = collateral(s, limits.account_id, currency, c).spare(limits);
   return !spare.negative() && spare < doubt;
 }
