@@ -20,7 +20,6 @@ from exchange.model.enums import InstrumentStatus, KillScope
 from exchange.model.event import AdminRejected
 from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption
 from exchange.model.market.instrument import mask_of
-from exchange.model.money.margin import SetMarks, SuppliedMark
 from exchange.model.money.transfer import OUTSIDE, Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.reject import RejectReason
 from exchange.model.store.namespaces import CLEARING_REQUESTS, EX_DATES
@@ -149,10 +148,10 @@ class ClearedVenue:
                 return [cmd.OpenSession(key, *by)]
             case "adjust_history":
                 return [PutRecord(0, "test", by[0], b"", *by)]
-            case "reprice":
+            case "reprice_unless_stale" if self.engine.instrument_risk(key).valuation.is_stale:
+                return [PutRecord(0, "test", by[0], b"", *by)]
+            case "reprice" | "reprice_unless_stale":
                 return [self._update(key, by, reference_price=given["price"])]
-            case "lapse_mark":
-                return [SetMarks(1, (SuppliedMark(key, given["price"], 0, ()),), *by)]
             case "retire":
                 status = InstrumentStatus.RETIRED
                 return [self._update(key, by, status=status, reference_price=given["price"])]

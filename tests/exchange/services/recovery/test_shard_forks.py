@@ -29,13 +29,13 @@ async def test_a_reader_of_all_shards_learns_what_is_void_and_where_to_resume(tm
     config = {"web": {"listen": "127.0.0.1:0"}}
     async with sharded(tmp_path, "web", "orders", config=config) as rig:
         alice = rig.client("alice")
-        await trades(rig, 1, 1, "XYZ", "50")
+        await trades(rig, 1, 1, "XYZ", "25")
         point = rig.points()["s2"]
-        await trades(rig, 1, 2, "XYZ", "50")
+        await trades(rig, 1, 2, "XYZ", "25")
         await trades(rig, 9, 3)  # so that s1 uses the sequence numbers that s2 loses
         read, position = await fills_from(alice, 1, 11)
         await rig.take_back("s2", point)
-        await trades(rig, 1, 4, "XYZ", "50")
+        await trades(rig, 1, 4, "XYZ", "25")
 
         with pytest.raises(HistoryDivergedError) as caught:
             await fills_from(alice, position, 1)
