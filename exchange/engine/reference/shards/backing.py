@@ -16,7 +16,7 @@ from exchange.model.versions.rules_version import RULES_11
 def backing(state: State, account_id: int, asset: str, before: Worth, *, is_long: bool) -> int:
     """What leaves a balance now that they are gone; negative where a margin loan goes with them.
 
-    Unless the position is short, no more goes than pays for it and its orders in full.
+    Spare funds raise their equity to at most their value, or twice that for a short position.
     """
     limits, after = state.risk.account_limits.get(account_id), appraise(state, account_id, asset)
     if limits is None or not limits.account_type:
@@ -32,7 +32,8 @@ def backing(state: State, account_id: int, asset: str, before: Worth, *, is_long
     state.risk.add_cash(account_id, asset, -needed)
     spare = _share_of_spare(state, limits, asset, margin)
     state.risk.add_cash(account_id, asset, needed)
-    return needed + max(min(spare, before.worst - after.worst - margin) if is_long else spare, 0)
+    most = (before.worst - after.worst) * (1 if is_long else 2)
+    return needed + max(min(spare, most - margin), 0)
 
 
 def _share_of_spare(state: State, limits: AccountLimits, asset: str, margin: int) -> int:

@@ -14,7 +14,7 @@ inline Int256 share_of_spare(State& s, const AccountLimits& limits, uint32_t ass
 }
 
 // What leaves a balance now that they are gone; negative where a margin loan goes with them.
-// Unless the position is short, no more goes than pays for it and its orders in full.
+// Spare funds raise their equity to at most their value, or twice that for a short position.
 [[gnu::cold]] inline Int256 backing(State& s, uint32_t account_id, uint32_t asset, const Worth& before, bool is_long) {
   const AccountLimits* limits = limits_of(s, account_id);
   if (!limits || !limits->account_type) return {};
@@ -28,7 +28,7 @@ inline Int256 share_of_spare(State& s, const AccountLimits& limits, uint32_t ass
   s.add_cash(account_id, asset, -needed);
   Int256 spare = share_of_spare(s, *limits, asset, margin);
   s.add_cash(account_id, asset, needed);
-  return needed + max(is_long ? min(spare, before.worst - after.worst - margin) : spare, 0);
+  return needed + max(min(spare, times(before.worst - after.worst, is_long ? 1u : 2u) - margin), 0);
 }
 
 }  // namespace lockstep

@@ -329,3 +329,13 @@ def queued(shard, number):
         for level in levels
         for _, qty in shard.engine.queue(number, side, level[0])
     ]
+
+
+def test_a_small_short_takes_twice_its_value_beside_its_proceeds(shards):
+    source, target = shards
+    for shard in shards:
+        shard.send(SetAccountLimits(AccountLimits(2, 2), shard.request_id(), "op"))
+    source.send(AdjustCash(2, 1, 100_000 * UNIT, "d", "op", "USD", "why"))
+    source.send(sell(2, "short", 10, 1_000), buy(3, "b", 10, 1_000))
+    move(source, target)
+    assert [shard.cash(2) // UNIT for shard in shards] == [80_000, 30_000]
