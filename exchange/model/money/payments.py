@@ -9,8 +9,34 @@ import msgspec
 FUNDING_OPERATOR: Final = "funding service"
 """The operator of their cash events. No user has this name."""
 
-DEPOSIT, WITHDRAWAL, REFUND = "deposit", "withdrawal", "refund"
+DEPOSIT, WITHDRAWAL, REFUND, REVERSAL = "deposit", "withdrawal", "refund", "reversal"
 """The reason of such an event is one of these words and the payment's id."""
+
+COSTS = "costs"
+"""The kind of a `PaymentPosting` with all that a custodian has spent on network fees."""
+
+
+class PaymentPosting(msgspec.Struct, frozen=True):
+    """All that one payment has moved so far, in cash units, for the general ledger.
+
+    The newest posting of an id replaces the earlier ones, so a repeat books nothing. What remains
+    of `custody` after `booked` and `fee` is owed: an unpaid withdrawal or an uncredited deposit.
+
+    Attributes:
+        kind: DEPOSIT, WITHDRAWAL or COSTS.
+        custody: by how much the custodian's holding has grown; negative once a withdrawal is paid.
+        booked: the sum of its cash events.
+        fee: what the venue has earned. For COSTS it equals `custody`, and both are negative.
+    """
+
+    id: str
+    kind: str
+    account_id: int
+    asset: str
+    custodian: str
+    custody: int = 0
+    booked: int = 0
+    fee: int = 0
 
 
 class AssetTerms(msgspec.Struct, frozen=True):

@@ -140,6 +140,10 @@ EX_DATES = _add("clearing.ex_date", "clearing", SKIPPED)
 """By instrument id: the time in nanoseconds from which the engine holds it for an ex-date."""
 CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)
 """What the engine keeps back until clearing has seen a trade: its proceeds, or bond interest."""
+OWN_ACCOUNTS = _add("clearing.own_account", "clearing", OPAQUE)
+"""By account id: the account holds the venue's own money, not a customer's."""
+POSTINGS = _add("funding.posting", "funding", SKIPPED)
+"""The newest list of PaymentPostings. The general ledger reads each write from the log."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)
