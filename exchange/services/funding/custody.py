@@ -8,9 +8,9 @@ from typing import Annotated, Literal, Protocol, TypeVar
 import aiohttp
 import msgspec
 
-from exchange.errors import NotServing
+from exchange.errors import ClientFault, NotServing
 from exchange.files.text import read_bytes
-from exchange.rpc.translate.money import cash_text
+from exchange.rpc.translate.money import cash_amount, cash_bound, cash_text
 from exchange.services.funding.config import SANDBOX, Config
 from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context
@@ -18,6 +18,9 @@ from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, check
 
 T = TypeVar("T")
 ANSWER_BYTES_MAX = 16_384
+UNKNOWN_INSTRUCTION = frozenset({400, 404, 405, 422, 501})
+"""The HTTP statuses by which a custodian says that it lacks an optional instruction."""
+
 Verb = Literal["send", "status", "cancel"]
 Text = Annotated[str, msgspec.Meta(max_length=200, pattern=r"^[^\x00-\x1f]*\Z")]
 
@@ -27,6 +30,24 @@ class Address(msgspec.Struct, frozen=True):
 
     address: Text
     memo: Text = ""
+
+
+class Balance(msgspec.Struct, frozen=True):
+    """What a custodian holds of one asset at one moment, in cash units.
+
+    Attributes:
+        balance: counts exactly the payments that the custodian then calls `completed`. A pending
+            withdrawal is still in it, and a pending deposit is not yet.
+        costs: all network fees that it has ever paid out of `balance`.
+    """
+
+    balance: int
+    costs: int = 0
+
+
+class _BalanceAnswer(msgspec.Struct, frozen=True):
+    balance: Annotated[str, msgspec.Meta(max_length=200, pattern=r"\d")]
+    costs: Text = "0"
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -64,8 +85,9 @@ class DepositReport(msgspec.Struct, frozen=True, tag="deposit"):
 class CustodyUnavailable(NotServing):
     """A custodian gave no usable answer. It may still have acted."""
 
-    def __init__(self, name: str, why: str) -> None:
+    def __init__(self, name: str, why: str, http_status: int = 0) -> None:
         super().__init__("CUSTODY_UNAVAILABLE", f"custodian {name} gave no usable answer: {why}")
+        self.http_status = http_status
 
 
 class Custodian(Protocol):
@@ -76,6 +98,12 @@ class Custodian(Protocol):
 
     async def withdrawal(self, verb: Verb, payment: Payment) -> Outcome:
         """Pay once per id, look an id up, or bar it for good unless it is paid."""
+
+    async def balance(self, asset: str, network: str) -> Balance | None:
+        """The holding, or None if it reports none.
+
+        A custodian written for 0.3.0 may also fail on this instruction every time.
+        """
 
 
 class Sandbox:
@@ -94,6 +122,10 @@ class Sandbox:
         if payment.address.startswith("stuck"):
             return Outcome(payment.id, "pending")
         return Outcome(payment.id, "completed", f"sandbox-{payment.id}")
+
+    async def balance(self, asset: str, network: str) -> Balance | None:
+        """Play money is held nowhere."""
+        return None
 
 
 class HttpCustodian:
@@ -128,6 +160,18 @@ class HttpCustodian:
             raise CustodyUnavailable(self._name, why)
         return outcome
 
+    async def balance(self, asset: str, network: str) -> Balance | None:
+        """Ask for the holding. A bank account's may be negative."""
+        try:
+            got = await self._post(_BalanceAnswer, type="balance.get", asset=asset, network=network)
+            return Balance(cash_amount(got.balance, "balance"), cash_bound(got.costs, "costs"))
+        except CustodyUnavailable as error:
+            if error.http_status in UNKNOWN_INSTRUCTION:
+                return None
+            raise
+        except ClientFault as error:
+            raise CustodyUnavailable(self._name, error.message) from error
+
     async def _post(self, kind: type[T], **fields: str) -> T:
         body, answer = msgspec.json.encode(fields), b""
         headers = {
@@ -139,7 +183,7 @@ class HttpCustodian:
                 self._url, data=body, headers=headers, allow_redirects=False
             ) as response:
                 if response.status not in range(200, 300):
-                    raise CustodyUnavailable(self._name, f"HTTP {response.status}")
+                    raise CustodyUnavailable(self._name, f"HTTP {response.status}", response.status)
                 async for chunk in response.content.iter_any():
                     if len(answer := answer + chunk) > ANSWER_BYTES_MAX:
                         raise CustodyUnavailable(self._name, f"over {ANSWER_BYTES_MAX} bytes")
