@@ -11,7 +11,7 @@ from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.rpc.translate.named import named_member
-from exchange.services.funding.payment import Payment
+from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context, Principal
 
 
@@ -113,6 +113,7 @@ async def bring_home(ctx: Context[Any], payment: Payment, free: dict[str, int]) 
                 member=payment.member,
                 account=payment.account,
                 reason=f"for withdrawal {payment.id}",
+                request_id=digest(payment.id, payment.asset, payment.amount, shard.name),
             )
 
 

@@ -1,9 +1,12 @@
-"""Keeps the accounts' balances in agreement with the stored payments.
+"""Keeps the log in agreement with the stored payments.
 
-The store says what should be booked, and only the log says what is: `Payment.booked` changes with
-cash events alone. A booking is sent after reading the log to its end, under a request id made of
-the payment and its number of bookings so far. So neither a retry nor a second copy books twice,
-and what a fork takes back is booked again.
+A step is stored, then posted to the log as an entry, and only then booked or sent to a custodian.
+All entries go to one record, by compare-and-set on the version that the store has read. So a store
+that went back can neither claim nor refund until it has read every earlier claim and refund.
+
+`Payment.posted` and `Payment.booked` change with events alone. A booking is sent after reading the
+log to its end, under a request id made of the payment and its number of bookings so far. So neither
+a retry nor a second copy books twice, and what a fork takes back is posted and booked again.
 """
 
 from __future__ import annotations
@@ -14,24 +17,22 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any, Self, TypeVar
 
+import msgspec
 import sqlalchemy as sa
 from msgspec.structs import replace
 
 from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.batches.event_scan import kinds_of
-from exchange.model.money.payments import DEPOSIT, FUNDING_OPERATOR, REFUND, WITHDRAWAL
-from exchange.model.money.risk_event import CashAdjusted
-from exchange.model.store.namespaces import ASSETS, MARKS
+from exchange.model.money.payments import REFUND, WITHDRAWAL
+from exchange.model.store.namespaces import MARKS, POSTINGS
+from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.config import Config
 from exchange.services.funding.payment import (
-    APPROVED,
-    COMPLETED,
     FAILED,
     PENDING,
-    REVIEW,
+    SENDING,
     UNDONE,
     UNKNOWN,
     Payment,
@@ -39,26 +40,27 @@ from exchange.services.funding.payment import (
     load,
     save,
 )
-from exchange.services.funding.schema import BOOKINGS, MIGRATIONS, PAYMENTS, TABLES
-from exchange.services.funding.terms import Terms
+from exchange.services.funding.replay import ENTRIES, KINDS, forget_lost, steps_of, store_steps
+from exchange.services.funding.schema import MIGRATIONS, PAYMENTS, TABLES
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.link.cluster_link import PRIMARY
 from exchange.services.runtime.link.consumer import STEP_EVENTS
-from exchange.services.runtime.lookups import account_names
 from exchange.services.runtime.personal_data import protect
-from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
-from exchange.services.runtime.state.store_rewind import Rewound
+from exchange.services.runtime.state.store_errors import StoreWentBack
 
 T = TypeVar("T")
 START = "start"
 """The key of a record that is older than every booking."""
 
-CASH = kinds_of(CashAdjusted)
+ENTRIES_MAX = 50
 LINGER_MS = 25
 SAVE_S = 10.0
 RETRY_S = 1.0
-RECOVERED = "recovered from the log"
+WENT_BACK = (
+    "the funding database went back in time. Payments are recovered from the log, without the "
+    "addresses, references and notes that it lost. Repeat recent erasures and allow-list changes"
+)
 
 
 class Books:
@@ -72,15 +74,18 @@ class Books:
         self.ctx, self.store = ctx, store
         self.in_use = asyncio.Event()
         self._lock, self._advanced = asyncio.Lock(), asyncio.Condition()
-        self._seq = 0
+        self._seq = self._version = 0
+        self._has_reported = False
 
     @classmethod
     async def open(cls, ctx: Context[Config]) -> Self:
         """Open the store, and read what the log has beyond it."""
         store = await ctx.open_store(MIGRATIONS, ctx.config.database, rewind=None)
+        await store.guard()
         await protect(ctx, store, TABLES)
-        await ctx.rewind_store(store, _forget_lost)
+        await ctx.rewind_store(store, forget_lost)
         books = cls(ctx, store)
+        ctx.cleanup.push_async_callback(books._report_failure)
         if ctx.records.version(MARKS, START) or await store.rows(PAYMENTS.select().limit(1)):
             await books.begin()
             await books.catch_up()
@@ -112,11 +117,13 @@ class Books:
         return result
 
     async def catch_up(self) -> None:
-        """Wait until every booking so far is stored."""
+        """Wait until every entry and booking so far is stored."""
         await self.ctx.home.sync()
         seq = self.ctx.home.directory_position.seq
+        version = self.ctx.records.version(POSTINGS, ENTRIES)
         async with self._advanced:
             await self._advanced.wait_for(lambda: self._seq >= seq or not self.in_use.is_set())
+        self._version = version
 
     async def where(self, *conditions: sa.ColumnElement[bool], **equal: object) -> list[Payment]:
         """Payments, oldest first."""
@@ -124,15 +131,41 @@ class Books:
         return [from_row(row) for row in await self.store.rows(query)]
 
     async def find(self, key: str) -> Payment | None:
-        """A payment, after its outstanding booking: no state may change with one in flight."""
+        """A payment, once the log agrees: no state may change with a write in flight."""
         payment = await self.store.read(partial(load, key=key))
-        if payment and payment.unbooked and payment.account_id:
+        if payment is None:
+            return None
+        if payment.unbooked and not payment.is_unposted:  # posting also catches up
             await self.catch_up()
             (payment,) = await self.where(id=key)
-            if payment.unbooked:
-                await self._book(payment)
-                (payment,) = await self.where(id=key)
-        return payment
+        payment = await self._posted(payment)
+        if payment.unbooked and payment.account_id:
+            await self._book(payment)
+            (payment,) = await self.where(id=key)
+        return await self._posted(payment)
+
+    async def _post(self, **equal: object) -> bool:
+        """Log the entries of as many such payments as a record holds. False if there were none."""
+        version = self._version
+        due = PAYMENTS.select().filter_by(**equal).limit(ENTRIES_MAX)
+        if not (entries := [from_row(row).entry for row in await self.store.rows(due)]):
+            return False
+        while len(value := msgspec.json.encode(entries)) > VALUE_BYTES_MAX:
+            entries.pop()
+        try:
+            put = self.ctx.home.client.put_record
+            await put(POSTINGS, ENTRIES, value, expected_version=version)
+        except ClientError as error:
+            if error.reason != "VERSION_MISMATCH":  # else they stay due, unless the log has newer
+                raise
+        await self.catch_up()
+        return True
+
+    async def post_all(self) -> None:
+        """Log all outstanding entries. Call it outside `exclusively`."""
+        is_due = True
+        while is_due:
+            is_due = await self.exclusively(partial(self._post, is_unposted=True))
 
     async def get(self, key: str) -> Payment:
         """As `find`. Raises ClientFault."""
@@ -141,8 +174,8 @@ class Books:
         raise ClientFault("NOT_FOUND", f"there is no payment {key[:50]!r}")
 
     async def change(self, payment: Payment, **changes: Any) -> Payment:
-        """Store a new or changed payment, and book what follows."""
-        if changes.get("state", payment.state) != payment.state:
+        """Store a new or changed payment, post it, and book what follows."""
+        if changes.get("state", payment.state) not in {payment.state, SENDING}:
             changes["is_unnoticed"] = True
         changed = replace(payment, updated_ns=time.time_ns(), **changes)
         await self.store.write(partial(save, payment=changed))
@@ -170,11 +203,21 @@ class Books:
                     await self.exclusively(partial(self.find, one.id))
                 except ClientError as error:
                     problem = f"{one.kind} {one.id} is not booked yet: {error.message}"
+            try:
+                await self.post_all()
+            except ClientError as error:
+                problem = f"payments are not in the ledger yet: {error.message}"
             self.ctx.alarm("booking", problem)
             unknown = await self.where(state=UNKNOWN)
             doubt = "withdrawals may have been paid; see `exctl withdrawal list --state unknown`"
             self.ctx.alarm("unknown", doubt if unknown else "")
             await asyncio.sleep(RETRY_S)
+
+    async def _posted(self, payment: Payment) -> Payment:
+        while payment.is_unposted:
+            await self._post(id=payment.id)
+            (payment,) = await self.where(id=payment.id)
+        return payment
 
     async def _book(self, payment: Payment) -> None:
         amount = payment.unbooked
@@ -202,61 +245,23 @@ class Books:
     async def _follow(self, start: Position) -> None:
         ctx, saved_at, self._seq = self.ctx, time.monotonic(), start.seq
         ctx.stored(start)
-        async for page in ctx.events(start, kinds=CASH, linger_ms=LINGER_MS, prefer=PRIMARY):
-            found = [
-                (seq, event.amount, self._recovered(event, batch.head.ts_ns))
-                for batch in page.batches
-                for seq, _, event in batch.of_kinds(CASH)
-                if isinstance(event, CashAdjusted) and event.operator == FUNDING_OPERATOR
-            ]
+        async for page in ctx.events(start, kinds=KINDS, linger_ms=LINGER_MS, prefer=PRIMARY):
+            steps = list(steps_of(ctx, page))
             is_far = page.position.seq >= self.store.position.seq + STEP_EVENTS
-            if found or (is_far and time.monotonic() > saved_at + SAVE_S):
-                await self.store.write(partial(_note_bookings, found), position=page.position)
+            if steps or (is_far and time.monotonic() > saved_at + SAVE_S):
+                if await self.store.write(partial(store_steps, steps), position=page.position):
+                    await self._report_loss()
                 saved_at = time.monotonic()
             async with self._advanced:
                 self._seq = page.position.seq
                 self._advanced.notify_all()
 
-    def _recovered(self, event: CashAdjusted, ts_ns: int) -> Payment:
-        """What an event says of its payment, in case the store is older than the log."""
-        what, key = event.reason.split()
-        terms = self.ctx.records.decoded(ASSETS, event.currency, Terms)
-        return Payment(
-            key,
-            DEPOSIT if what == DEPOSIT else WITHDRAWAL,
-            *account_names(self.ctx.directory, event.account_id),
-            event.account_id,
-            event.currency,
-            abs(event.amount),
-            state=COMPLETED if what == DEPOSIT else UNKNOWN,
-            custodian=terms.custodian if terms else "",
-            note=RECOVERED,
-            created_ns=ts_ns,
-        )
+    async def _report_loss(self) -> None:
+        if not self._has_reported:
+            self._has_reported = True
+            await self.ctx.notice(WENT_BACK)
 
-
-def _note_bookings(found: list[tuple[int, int, Payment]], db: sa.Connection) -> None:
-    for seq, amount, recovered in found:
-        one = load(db, recovered.id) or recovered
-        one = replace(one, booked=one.booked + amount, bookings=one.bookings + 1)
-        # A booking that the state does not explain comes from a step that the store has lost.
-        if one.unbooked and one.kind == DEPOSIT:
-            one = replace(one, state=COMPLETED, amount=one.booked + one.fee, note=RECOVERED)
-        elif one.unbooked:
-            one = replace(one, state=UNKNOWN if one.booked else FAILED, note=RECOVERED)
-        elif one.state == PENDING:
-            one = replace(one, state=APPROVED if one.is_approved else REVIEW, is_unnoticed=True)
-        save(db, one)
-        db.execute(BOOKINGS.insert().values(seq=seq, payment=one.id, amount=str(amount)))
-
-
-def _forget_lost(db: sa.Connection, rewind: Rewind) -> Rewound:
-    """Payments are facts outside the log, so they stay. Only their lost bookings go."""
-    is_lost = BOOKINGS.c.seq > rewind.kept[0]
-    lost = db.execute(BOOKINGS.select().where(is_lost)).all()
-    for row in lost:
-        if one := load(db, row.payment):
-            save(db, replace(one, booked=one.booked - int(row.amount), bookings=one.bookings - 1))
-    db.execute(BOOKINGS.delete().where(is_lost))
-    outcome = f"payments are kept, and their {len(lost)} lost bookings are made up for"
-    return Rewound(outcome, {0: Position(rewind.kept[0])})
+    async def _report_failure(self) -> None:
+        failure = self.ctx.failure
+        if not failure.cancelled() and isinstance(failure.result(), StoreWentBack):
+            await self._report_loss()

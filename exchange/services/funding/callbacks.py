@@ -11,7 +11,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.accounts import named_owner
-from exchange.services.funding.books import RECOVERED, Books
+from exchange.services.funding.books import Books
 from exchange.services.funding.custody import (
     ANSWER_BYTES_MAX,
     DepositReport,
@@ -23,6 +23,7 @@ from exchange.services.funding.payment import (
     FAILED,
     OPEN,
     PENDING,
+    RECOVERED,
     REVIEW,
     UNKNOWN,
     Payment,
@@ -58,7 +59,7 @@ async def _deposit(books: Books, name: str, report: DepositReport) -> Payment:
     one = await books.find(key) or _reported(books, name, key, report)
     _require_custodian(one.custodian, name, one.asset)
     is_same = (one.owner, one.amount) == (report.account, cash_bound(report.amount, "amount"))
-    if not is_same and one.note != RECOVERED:
+    if not is_same and (one.note, one.state) != (RECOVERED, COMPLETED):
         raise one.conflict(
             f"its reference was reported as {terms.text(one.amount)} for {one.owner}"
         )
@@ -73,6 +74,7 @@ async def _deposit(books: Books, name: str, report: DepositReport) -> Payment:
     if report.status == FAILED:
         state, note = FAILED, report.reason
     elif (report.status, state) == (COMPLETED, PENDING) and count >= terms.confirmations:
+        note = ""
         if terms.deposits_paused:
             note = f"deposits of {one.asset} are paused"
         elif one.amount < terms.deposit_min:

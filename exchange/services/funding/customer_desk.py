@@ -27,7 +27,6 @@ from exchange.services.funding.accounts import (
     require_open,
     withdrawable,
 )
-from exchange.services.funding.books import RECOVERED
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Address
 from exchange.services.funding.payment import (
@@ -36,6 +35,7 @@ from exchange.services.funding.payment import (
     COMPLETED,
     OPEN,
     PENDING,
+    RECOVERED,
     REVIEW,
     UNDONE,
     Payment,
@@ -222,7 +222,8 @@ class CustomerDesk:
 
     async def _retried(self, new: Payment) -> Payment | None:
         known = await self._books.find(new.id)
-        fields = ("account_id", "asset", "amount", "address", "memo")
+        destination = ("address", "memo") if known and known.address else ()
+        fields = ("account_id", "asset", "amount", *destination)
         if (
             known
             and known.note != RECOVERED

@@ -25,6 +25,7 @@ from exchange.services.funding.payment import (
     digest,
 )
 from exchange.services.funding.payouts import Payouts
+from exchange.services.funding.schema import PAYMENTS
 from exchange.services.funding.terms import line, terms_of
 
 UNSENT = "unsent"
@@ -110,9 +111,8 @@ async def _settle_deposit(
         raise one.conflict(f"staff settle only pending deposits of the {MANUAL} custodian")
     if outcome == FAILED:
         return await books.change(one, state=FAILED, note=note, **step)
-    if same := await books.where(
-        kind=DEPOSIT, asset=one.asset, reference=reference, state=COMPLETED
-    ):
+    is_same = (PAYMENTS.c.reference == reference) | (PAYMENTS.c.reference_key == digest(reference))
+    if same := await books.where(is_same, kind=DEPOSIT, asset=one.asset, state=COMPLETED):
         message = f"reference {reference!r} was credited as {same[0].id}"
         raise ClientFault("ALREADY_EXISTS", message, field="reference")
     terms = terms_of(books.ctx.records, one.asset)

@@ -19,7 +19,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.model.money.payments import DEPOSIT
+from exchange.model.money.payments import DEPOSIT, PaymentPosting
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.runtime.lookups import timestamp
@@ -29,6 +29,28 @@ COMPLETED, FAILED, REJECTED, CANCELED = "completed", "failed", "rejected", "canc
 OPEN = (PENDING, REVIEW, APPROVED, SENDING, UNKNOWN)
 UNDONE = (FAILED, REJECTED, CANCELED)
 _AMOUNTS = ("amount", "fee", "booked")
+RECOVERED = "recovered from the log"
+
+
+class PaymentEntry(PaymentPosting, frozen=True):
+    """A posting, with what else the log must know to recover its payment. No personal data.
+
+    Attributes:
+        charge: the payment's fee, earned or not.
+    """
+
+    state: str = ""
+    owner: str = ""
+    amount: int = 0
+    charge: int = 0
+    is_approved: bool = False
+    reference_key: str = ""
+    undone_as: str = ""
+
+    @property
+    def digest(self) -> str:
+        """Equal for equal entries."""
+        return digest(*msgspec.structs.astuple(self))
 
 
 class Payment(msgspec.Struct, frozen=True):
@@ -40,6 +62,9 @@ class Payment(msgspec.Struct, frozen=True):
         is_approved: a withdrawal needs no further review.
         booked, bookings: the sum and the number of its cash events in the log.
         is_unnoticed: its owner has not been notified of this state yet.
+        reference_key: the digest of a deposit's reference, as the log has it.
+        undone_as: how a deposit had ended before its custodian reported it again.
+        posted, posted_seq: the digest and the event of its newest entry in the log.
     """
 
     id: str
@@ -68,6 +93,10 @@ class Payment(msgspec.Struct, frozen=True):
     is_unnoticed: bool = False
     created_ns: int = msgspec.field(default_factory=time.time_ns)
     updated_ns: int = msgspec.field(default_factory=time.time_ns)
+    reference_key: str = ""
+    undone_as: str = ""
+    posted: str = ""
+    posted_seq: int = 0
 
     @property
     def net(self) -> int:
@@ -85,6 +114,41 @@ class Payment(msgspec.Struct, frozen=True):
         if self.kind == DEPOSIT:
             return (self.net if self.state == COMPLETED else 0) - self.booked
         return (0 if self.state in UNDONE else -self.amount) - self.booked
+
+    @property
+    def custody(self) -> int:
+        """By how much it has changed the custodian's holding."""
+        if self.kind != DEPOSIT:
+            return -self.net if self.state == COMPLETED else 0
+        is_held = self.state in {REVIEW, REJECTED} and not self.undone_as
+        return self.amount if is_held or self.state == COMPLETED else 0
+
+    @property
+    def entry(self) -> PaymentEntry:
+        """What the log should have."""
+        has_key = self.kind == DEPOSIT and self.reference
+        return PaymentEntry(
+            self.id,
+            self.kind,
+            self.account_id,
+            self.asset,
+            self.custodian,
+            self.custody,
+            self.booked,
+            self.fee if self.state == COMPLETED and not self.unbooked else 0,
+            self.state,
+            self.owner,
+            self.amount,
+            self.fee,
+            self.is_approved,
+            digest(self.reference) if has_key else self.reference_key,
+            self.undone_as,
+        )
+
+    @property
+    def is_unposted(self) -> bool:
+        """Whether the log lacks its entry."""
+        return self.posted != self.entry.digest
 
     def conflict(self, why: str) -> ClientFault:
         """The error for a step that its state does not allow."""
@@ -132,5 +196,6 @@ def save(db: sa.Connection, payment: Payment) -> None:
     """Add or replace a payment."""
     row = msgspec.structs.asdict(payment)
     row |= {name: str(row[name]) for name in _AMOUNTS} | {"is_unbooked": bool(payment.unbooked)}
+    row["is_unposted"] = payment.is_unposted
     if not db.execute(PAYMENTS.update().filter_by(id=payment.id).values(row)).rowcount:
         db.execute(PAYMENTS.insert().values(row))

@@ -1,7 +1,7 @@
 """Hands withdrawals to their custodians, and applies what becomes of them.
 
-From the hand-over on, only a definite failure refunds a withdrawal. Each hand-over first writes a
-record, which fails without the lease, and by which a store from an older backup is recognised.
+A hand-over is claimed in the log before any payer hears of it. From then on, only a definite
+failure refunds the withdrawal.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ import time
 from functools import partial
 from typing import Any
 
-import msgspec
 import sqlalchemy as sa
 from msgspec.structs import replace
 
@@ -46,13 +45,7 @@ from exchange.services.runtime.lookups import account_names
 
 HANDOVER, HISTORY = "handover", "history"
 SCAN_S = 0.5
-
-
-class Handover(msgspec.Struct, frozen=True):
-    """The newest hand-over, and the version of the record of the one before."""
-
-    id: str
-    previous: int
+ADDRESS_LOST = "its address was lost; request it again"
 
 
 class Payouts:
@@ -64,20 +57,28 @@ class Payouts:
         self.pause = ForkPause(books)
 
     async def recover(self) -> None:
-        """At the start, mark as unknown each withdrawal whose hand-over may have been lost."""
+        """At the start, deal with the withdrawals that a restore has left in doubt."""
+        await self._doubt_lost_claims()
+        is_open = PAYMENTS.c.state.in_([PENDING, REVIEW, APPROVED, SENDING])
+        for one in await self.books.where(is_open, kind=WITHDRAWAL):
+            if not one.address:
+                failed = replace(one, state=FAILED, note=ADDRESS_LOST, is_unnoticed=True)
+                changed = replace(one, state=UNKNOWN) if one.state == SENDING else failed
+                await self._store.write(partial(save, payment=changed))
+
+    async def _doubt_lost_claims(self) -> None:
+        """A fork loses claims. Release 0.3.0 logged only that there was one, under HANDOVER."""
         ctx, store = self._ctx, self._store
         history = max((fork.first_seq for fork in ctx.home.forks), default=0)
         version, known = ctx.records.version(MARKS, HANDOVER), store.marks.get(HANDOVER, 0)
         has_forked = history != store.marks.get(HISTORY, 0)
         if version == known and not has_forked:
             return
-        last = ctx.records.decoded(MARKS, HANDOVER, Handover)
-        doubtful = PAYMENTS.update().filter_by(kind=WITHDRAWAL).values(state=UNKNOWN)
+        update = PAYMENTS.update().values(is_unposted=True)
+        doubtful = update.filter_by(kind=WITHDRAWAL).values(state=UNKNOWN, is_approved=False)
         doubtful = doubtful.where(PAYMENTS.c.state.in_([PENDING, REVIEW, APPROVED]))
-        if last and last.previous == known and not has_forked:
-            doubtful = doubtful.filter_by(id=last.id)
-        else:
-            doubtful = doubtful.values(is_approved=False)
+        if not has_forked:
+            doubtful = doubtful.filter_by(posted="")
         owners = sa.select(PAYMENTS.c.account_id, PAYMENTS.c.member, PAYMENTS.c.account).distinct()
         lost = [
             row._asdict()
@@ -90,7 +91,7 @@ class Payouts:
         def work(db: sa.Connection) -> None:
             db.execute(doubtful)
             for owner in lost:  # somebody else may get the name
-                db.execute(PAYMENTS.update().filter_by(**owner).values(account_id=0))
+                db.execute(update.filter_by(**owner).values(account_id=0))
             for name in listed:
                 db.execute(ADDRESSES.delete().filter_by(owner=name))
             store.save_mark(db, HISTORY, history)
@@ -108,15 +109,9 @@ class Payouts:
         if terms_of(self._ctx.records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
-        record = msgspec.json.encode(Handover(payment.id, self._store.marks.get(HANDOVER, 0)))
-        version = await self._ctx.home.client.put_record(MARKS, HANDOVER, record)
-        sending = replace(payment, state=SENDING, note="", updated_ns=time.time_ns(), **changes)
-
-        def work(db: sa.Connection) -> None:
-            save(db, sending)
-            self._store.save_mark(db, HANDOVER, version)
-
-        await self._store.write(work)
+        sending = await self.books.change(payment, state=SENDING, note="", **changes)
+        if sending.state != SENDING:
+            raise sending.conflict("the log had a later step")
         return sending
 
     async def apply(self, outcome: Outcome, **changes: Any) -> Payment:
@@ -135,9 +130,9 @@ class Payouts:
             if one.state == COMPLETED:
                 raise one.conflict("report money that came back as a deposit")
             return await change(state=FAILED, note=outcome.reason)
-        if status == "absent" and one.state == UNKNOWN:
-            if not one.address:
-                return await change(state=FAILED, note="its address was lost; request it again")
+        if status == COMPLETED and outcome.reference and not one.reference:
+            return await change(reference=outcome.reference)
+        if status == "absent" and one.state == UNKNOWN and one.address:
             return await change(state=APPROVED if one.is_approved else REVIEW)
         if (
             status == PENDING
@@ -172,7 +167,10 @@ class Payouts:
         if one.state in {SENDING, UNKNOWN}:
             is_open = self.pause.is_open(one.asset)
             verb: Verb = "send" if one.state == SENDING and is_open else "status"
-            outcome = await self.custodians[one.custodian].withdrawal(verb, one)
+            ask = self.custodians[one.custodian].withdrawal
+            outcome = await ask(verb, one)
+            if outcome.status == "absent" and not one.address:  # its `send` may be on the way
+                outcome = replace(await ask("cancel", one), reason=ADDRESS_LOST)
             await self.books.exclusively(partial(self.apply, outcome))
 
     async def _release(self, key: str) -> Payment:
@@ -182,5 +180,6 @@ class Payouts:
         try:
             return await self.hand_over(one) if one.state == APPROVED else one
         except ClientFault as hold:
+            one = await self.books.get(key)
             is_noted = one.note == hold.message
             return one if is_noted else await self.books.change(one, note=hold.message)

@@ -39,6 +39,11 @@ PAYMENTS = sa.Table(
     sa.Column("is_unnoticed", sa.Boolean, index=True),
     sa.Column("created_ns", sa.BigInteger),
     sa.Column("updated_ns", sa.BigInteger),
+    sa.Column("reference_key", sa.Text, index=True),
+    sa.Column("undone_as", sa.Text),
+    sa.Column("posted", sa.Text),
+    sa.Column("posted_seq", sa.BigInteger, index=True),
+    sa.Column("is_unposted", sa.Boolean, index=True),
     sa.Index("funding_payments_by_owner", "member", "account", "number"),
 )
 BOOKINGS = sa.Table(
@@ -188,4 +193,15 @@ def _v2(op: Operations) -> None:
     )
 
 
-MIGRATIONS = [_v1, _v2]
+def _v3(op: Operations) -> None:
+    for column in (
+        sa.Column("reference_key", sa.Text, server_default="", index=True),
+        sa.Column("undone_as", sa.Text, server_default=""),
+        sa.Column("posted", sa.Text, server_default=""),
+        sa.Column("posted_seq", sa.BigInteger, server_default="0", index=True),
+        sa.Column("is_unposted", sa.Boolean, server_default=sa.true(), index=True),
+    ):
+        op.add_column("funding_payments", column)
+
+
+MIGRATIONS = [_v1, _v2, _v3]

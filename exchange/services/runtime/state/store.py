@@ -21,7 +21,11 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
-from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreUnavailable
+from exchange.services.runtime.state.store_errors import (
+    CannotOpenStore,
+    StoreUnavailable,
+    StoreWentBack,
+)
 
 T = TypeVar("T")
 Migration = Callable[[Operations], None]
@@ -71,6 +75,7 @@ class Store:
         self.marks: dict[str, int] = {}
         self._timeout_s = timeout_s
         self._writing_since: float | None = None
+        self._writes: int | None = None
         self._readers = ThreadPoolExecutor(READERS, f"{name}-reader")
         self._on_stored = on_stored or {0: lambda _: None}
         self.positions = dict.fromkeys(self._on_stored, Position())
@@ -112,18 +117,34 @@ class Store:
         if self.marks.get("additions", 0) < len(additions):
             await self.move(run)
 
+    async def guard(self) -> None:
+        """Fail each later transaction that misses an earlier write, as after a lossy failover.
+
+        For a store with one writer, right after `migrate`. It also fences the former writer.
+        """
+        self._writes = self.marks.get("writes", 0)
+        await self.write(lambda _: None)
+
     async def read(self, work: Callable[[sa.Connection], T]) -> T:
         """Run `work` on a consistent view."""
 
         def run() -> T:
+            writes = self._writes
             with self.engine.connect() as db:
                 if db.dialect.name == "postgresql":
                     db.execution_options(isolation_level="REPEATABLE READ")
                     _set_patience(db, READ_TIMEOUTS * self._timeout_s)
+                if writes:
+                    count = sa.select(STATE.c.seq).filter_by(service=f"{self.name}!writes")
+                    if (db.scalar(count) or 0) < writes:
+                        raise StoreWentBack(self.name)
                 return work(db)
 
         try:
             return await asyncio.get_running_loop().run_in_executor(self._readers, run)
+        except StoreWentBack as error:
+            self.on_failure(error)
+            raise
         except sa.exc.OperationalError as error:
             raise self._unavailable(error) from error
 
@@ -141,16 +162,21 @@ class Store:
             try:
                 with self.engine.begin() as db:
                     self.allow(db, 1)
+                    writes = self._count_write(db)
                     for shard, to in reached.items():
                         self._advance(db, shard, to)
                     result = work(db)
             finally:
                 self._writing_since = None
             self.positions |= reached
+            self._writes = writes
             return result
 
         try:
             result = await asyncio.get_running_loop().run_in_executor(self._writer, run)
+        except StoreWentBack as error:
+            self.on_failure(error)
+            raise
         except sa.exc.OperationalError as error:
             self.on_failure(failure := self._unavailable(error))
             raise failure from error
@@ -240,6 +266,17 @@ class Store:
 
     def _unavailable(self, error: sa.exc.DBAPIError) -> StoreUnavailable:
         return StoreUnavailable(f"the {self.name} database is unavailable: {error.orig}")
+
+    def _count_write(self, db: sa.Connection) -> int | None:
+        if self._writes is None:
+            return None
+        key = f"{self.name}!writes"
+        if not self._writes:
+            db.execute(STATE.insert().values(service=key))
+        row = STATE.update().filter_by(service=key, seq=self._writes)
+        if not db.execute(row.values(seq=self._writes + 1)).rowcount:
+            raise StoreWentBack(self.name)
+        return self._writes + 1
 
     def _row_of(self, shard: int) -> str:
         return f"{self.name}@{shard}" if shard else self.name

@@ -15,3 +15,10 @@ class StoreUnavailable(NotServing):
 
     def __init__(self, message: str) -> None:
         super().__init__("STORE_UNAVAILABLE", redact(message))
+
+
+class StoreWentBack(StoreUnavailable):
+    """A guarded store is not as its writer left it."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(f"the {name} database has lost commits, or another copy writes to it")
