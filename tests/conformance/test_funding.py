@@ -81,7 +81,7 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
             await complete(
                 page,
                 {
-                    "Address or bank account": "bc1q" + "x" * 58,
+                    "Address or bank account": "bc1-" + "x" * 58,
                     "Authenticator code": await ann.code(),
                 },
                 "Confirm",

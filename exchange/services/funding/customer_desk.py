@@ -27,6 +27,7 @@ from exchange.services.funding.accounts import (
     require_open,
     withdrawable,
 )
+from exchange.services.funding.addresses import check_address
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Address
 from exchange.services.funding.payment import (
@@ -105,6 +106,7 @@ class CustomerDesk:
         new = replace(new, address=address, memo=memo)
         if known := await books.exclusively(partial(self._retried, new)):
             return pb.CreateWithdrawalResponse(payment=self._done(known, call))
+        check_address(address, terms.network)
         terms.amount(request.amount, terms.withdrawal_min, new.fee)
         if request.network.strip().upper() not in {"", terms.network}:
             raise invalid(
@@ -157,6 +159,7 @@ class CustomerDesk:
         if not (self._is_own(owner.account_id, caller) or caller.operator):
             raise denied(f"only the owner of {owner.name}, or staff, can add an address")
         (address, memo), label = _destination(request), line(request.label, "label")
+        check_address(address, terms.network)
         key = digest(owner.name, terms.asset, terms.network, address, memo)
         if not (await self._verify(caller, request.code, key) or caller.operator):
             raise refused("adding an address needs an authenticator; ask staff to add it")
