@@ -87,6 +87,7 @@ nav:
       - back-office/funding.md
       - back-office/custody.md
       - back-office/liabilities.md
+      - back-office/balance-sheet.md
       - back-office/parties.md
       - back-office/former-terms.md
       - back-office/surveillance.md

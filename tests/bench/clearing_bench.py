@@ -11,16 +11,21 @@ import resource
 import sys
 import tempfile
 import time
+import timeit
 from collections import Counter
+from functools import partial
+from statistics import median
 
 from msgspec.structs import replace
 
+from exchange.api.v1.accounting_service_pb2 import GetBalanceSheetRequest
 from exchange.engine.build import AUTO, build_engine
 from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession, CreateInstrument, CreateMember, OpenSession
 from exchange.model.money.risk import FeeSchedule
 from exchange.model.money.risk_command import AdjustPosition, SetFeeSchedule
 from exchange.model.wire.codec import encode_command, encode_entry
+from exchange.services.clearing.accounting.reports import balance_sheet
 from exchange.services.clearing.bookkeeper import BACKLOG_BYTES
 from exchange.services.clearing.books.engine_balances import compare
 from exchange.services.clearing.books.history import History
@@ -77,6 +82,13 @@ async def _run(trades, where):
             await store.write(apply)
             spent.update(cpu_s=time.process_time(), elapsed_s=time.monotonic())
             backlog, size = [], 0
+
+    def sheet_ms(db, date):
+        books.history, request = History(db), GetBalanceSheetRequest(date=date)
+        return 1000 * median(timeit.repeat(lambda: balance_sheet(books, request), number=1))
+
+    for name, date in (("sheet_ms", ""), ("past_sheet_ms", "yesterday")):
+        spent[name] = await store.write(partial(sheet_ms, date=date))
     await store.close()
     assert (books.head.last_trade, len(books.obligations)) == (trades, 0)
     assert not compare(books, {0: engine}).breaks

@@ -54,6 +54,8 @@ DOCUMENTS = {
         services.algos.making.obligations:Tally""",
     "audit": "services.audit.trail:Tip services.audit.blocks:Block",
     "clearing": """services.clearing.books.records:Head,Obligation,Effect,Action,Cover
+        services.clearing.books.general_ledger:LedgerHead model.money.payments:PaymentPosting
+        services.clearing.accounting.closing:StoredClosing
         model.instrument:Instrument,Account""",
     "surveillance": "services.surveillance.detection.state:Alert",
     "orders": "services.orders.catalog:Version",

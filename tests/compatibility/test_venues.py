@@ -64,6 +64,10 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
         found += differences(released.pop("webhook"), v.webhooks.get(timeout=TIMEOUT_S), "webhook")
         alarmed = ALARMED.get(release, ()) + (("funding",) if script.has_forked(v) else ())
         running_versions(v, alarmed)
+        sheets = v.exctl("ledger balance-sheet")["sheets"]
+        opened = {(x["name"], x["asset"]): x["amount"] for one in sheets for x in one["lines"]}
+        assert opened["owed:collateral", "USD"] == "5000"
+        assert "due:unexplained" not in {name for name, _ in opened}
         before = v.exctl("edition show")
         assert (before["edition"], before["is_named"]) == (release.removesuffix(".0"), False)
         if v.notes["flags"]:  # a cluster's nodes may still be joining

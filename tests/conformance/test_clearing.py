@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import itertools
 import json
 import subprocess
@@ -21,6 +22,8 @@ from tests.conformance.postgres import postgres
 from tests.exchange.services.clearing.fortnight import calm_books, fortnight, stormy_books
 from tests.exchange.services.clearing.quarter import reconcile_quarter
 from tests.exchange.services.clearing.rig import confirmation, january, open_desk, status_advice
+from tests.exchange.services.clearing.test_accounting import earn_fees
+from tests.exchange.services.funding.rig import call
 from tests.recorder import ABC
 from tests.web_rig import web_venue
 
@@ -171,3 +174,38 @@ async def test_the_console_asks_before_a_far_price(tmp_path):
             await form.get_by_label("Reference price").fill("10")
             await form.get_by_role("button", name="Review").click()
             await expect(page.get_by_text("below the valuation price 100")).to_be_visible()
+
+
+async def test_the_balance_sheet_page_moves_funds_and_downloads_the_journal(tmp_path):
+    async with open_desk(tmp_path, start=web_venue, secure=True) as desk:
+        await earn_fees(desk)
+        await desk.cash("bob", "1.000000000000000001", "ETH")
+        await desk.go(10)
+        staff = await desk.venue.user_token("ada", "admin")
+        async with console(desk.venue.url, staff, "balance-sheet") as page:
+            usd = page.get_by_role("table", name="Accounts in USD")
+            totals = page.get_by_role("table", name="Totals")
+            await expect(totals).to_contain_text("1.000000000000000001")
+            move = {
+                "From": "fees",
+                "To": "capital",
+                "Amount": "7",
+                "Asset": "USD",
+                "Reason": "=1,2",
+            }
+            await submit(page, "Move funds", move)
+            (held,) = (await call(desk.admin, "ListApprovals")).approvals
+            await call(desk.admin, "DecideApproval", id=held.id, approve=True)
+            await page.get_by_role("button", name="Refresh").click()
+            await expect(usd.get_by_role("row", name="house:fees 33 40")).to_be_visible()
+            await check_accessible(page)
+            await page.screenshot(path=tmp_path / "sheet.png")
+            async with page.expect_download() as download:
+                await page.get_by_role("button", name="Download journal").click()
+            rows = csv.DictReader((await (await download.value).path()).read_text().splitlines())
+            moved = [
+                (x["reference"], x["account"], x["debit"]) for x in rows if x["kind"] == "move"
+            ]
+            assert moved == [("'=1,2", "house:fees", "7"), ("'=1,2", "house:capital", "")]
+            await submit(page, "Choose period", {"At the end of": "2040-01-09"})
+            await expect(usd.get_by_role("row", name="house:fees 40 40")).to_be_visible()

@@ -157,6 +157,8 @@ def transfer(
 
     if Decimal(amount) <= 0:
         raise click.UsageError(f"AMOUNT {amount} must be above 0")
+    if house := next((given[x] for x in ("source", "target") if ":" in given[x]), ""):
+        raise click.UsageError(f"{house} is not a member's account; use `exctl ledger move`")
     if position:
         scale = Scale.of(app.run(lambda client: client.get_instrument(asset)))
         qty = quantity_units(amount, scale.qty_decimals)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.commands.accounts.balance_sheet import VERBS
 from cli.framework.output import enum_name, warn
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
@@ -15,7 +16,9 @@ if TYPE_CHECKING:
     from exchange.client.messages import GetLedgerBalancesResponse, LedgerAmount, LedgerEntry
 
 SHOWN = 50
-ledger = noun("ledger", "Show ledger entries and balances.")
+ledger = noun("ledger", "Show entries and the balance sheet; move the venue's own money.")
+for verb in VERBS:
+    ledger.add_command(verb)
 
 
 @ledger.command("show", cls=Verb)

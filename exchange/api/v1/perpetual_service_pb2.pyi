@@ -93,7 +93,7 @@ class PerpetualTerms(_message.Message):
     def __init__(self, symbol: _Optional[str] = ..., insurance_member: _Optional[str] = ..., insurance_account: _Optional[str] = ..., tiers: _Optional[_Iterable[_Union[MarginTier, _Mapping]]] = ..., default_leverage: _Optional[int] = ..., funding_interval_ns: _Optional[int] = ..., interest_rate: _Optional[str] = ..., interest_clamp: _Optional[str] = ..., funding_cap: _Optional[str] = ..., impact_notional: _Optional[str] = ..., basis_window_ns: _Optional[int] = ..., basis_cap: _Optional[str] = ..., price_band: _Optional[str] = ..., liquidation_fee: _Optional[str] = ..., premium_period_ns: _Optional[int] = ..., open_interest_cap: _Optional[str] = ..., fund_budget: _Optional[str] = ..., backstop_ns: _Optional[int] = ...) -> None: ...
 
 class Perpetual(_message.Message):
-    __slots__ = ("symbol", "currency", "terms", "mark_price", "index_price", "is_stale", "funding_rate", "last_funding_rate", "next_funding_time", "open_interest", "insurance_fund")
+    __slots__ = ("symbol", "currency", "terms", "mark_price", "index_price", "is_stale", "funding_rate", "last_funding_rate", "next_funding_time", "open_interest", "insurance_fund", "liquidating_pools")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     CURRENCY_FIELD_NUMBER: _ClassVar[int]
     TERMS_FIELD_NUMBER: _ClassVar[int]
@@ -105,6 +105,7 @@ class Perpetual(_message.Message):
     NEXT_FUNDING_TIME_FIELD_NUMBER: _ClassVar[int]
     OPEN_INTEREST_FIELD_NUMBER: _ClassVar[int]
     INSURANCE_FUND_FIELD_NUMBER: _ClassVar[int]
+    LIQUIDATING_POOLS_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     currency: str
     terms: PerpetualTerms
@@ -116,7 +117,8 @@ class Perpetual(_message.Message):
     next_funding_time: _timestamp_pb2.Timestamp
     open_interest: str
     insurance_fund: str
-    def __init__(self, symbol: _Optional[str] = ..., currency: _Optional[str] = ..., terms: _Optional[_Union[PerpetualTerms, _Mapping]] = ..., mark_price: _Optional[str] = ..., index_price: _Optional[str] = ..., is_stale: _Optional[bool] = ..., funding_rate: _Optional[str] = ..., last_funding_rate: _Optional[str] = ..., next_funding_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., open_interest: _Optional[str] = ..., insurance_fund: _Optional[str] = ...) -> None: ...
+    liquidating_pools: int
+    def __init__(self, symbol: _Optional[str] = ..., currency: _Optional[str] = ..., terms: _Optional[_Union[PerpetualTerms, _Mapping]] = ..., mark_price: _Optional[str] = ..., index_price: _Optional[str] = ..., is_stale: _Optional[bool] = ..., funding_rate: _Optional[str] = ..., last_funding_rate: _Optional[str] = ..., next_funding_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., open_interest: _Optional[str] = ..., insurance_fund: _Optional[str] = ..., liquidating_pools: _Optional[int] = ...) -> None: ...
 
 class PerpetualWallet(_message.Message):
     __slots__ = ("currency", "balance", "isolated_margin", "unrealised", "initial_margin", "order_margin", "maintenance_margin", "available", "transferable", "symbols")

@@ -26,6 +26,7 @@ from exchange.services.clearing import timetable
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import valuation_price
+from exchange.services.clearing.books.chart import UNEXPLAINED
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.views import owner
@@ -144,6 +145,7 @@ class Agent:
             await self._send(key, effect)
         if len(up) < len(self._ctx.shards):  # a comparison needs them all
             return RETRY_S
+        await keeper.open_ledger()
         if self._verified_date and self._verified_date != work.date:
             await keeper.verify()
         self._verified_date = work.date
@@ -195,7 +197,13 @@ def _work(books: Books) -> _Work:
     rejected = is_external and sum(one.is_rejected for one in books.obligations.values())
     see = "exctl clearing obligations --status rejected"
     waits = valuation_price.waits(books)
+    unexplained = sorted(asset for name, asset in books.general.balances if name == UNEXPLAINED)
     alarms = {
+        "ledger": "".join(
+            f"the general ledger differs from the balances in {asset}: "
+            "exctl service rebuild clearing"
+            for asset in unexplained[:1]
+        ),
         "price": "".join(waits[:1]) + (f" ({len(waits) - 1} more wait)" if waits[1:] else ""),
         "depository": f"the depository refused {rejected} instructions: {see}" if rejected else "",
         "refused": f"{refused} commands were refused: exctl clearing status" if refused else "",

@@ -21,6 +21,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
+from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
@@ -52,6 +53,7 @@ class Bookkeeper:
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
         self._booked_before = dict(books.booked_before)
+        self._ledger_head = books.general.head
         ctx.records.watch(CLEARING_REQUESTS, decode=requests.decode_request)
         ctx.records.watch(CLEARING_RULES, int)
 
@@ -96,7 +98,7 @@ class Bookkeeper:
         """Wait until the books are beyond some earlier `positions`."""
         await self._until(lambda: self.positions != positions)
 
-    async def submit(self, request: Any) -> str:
+    async def submit(self, request: Any, expected_version: int | None = None) -> str:
         """Check a request, log it and wait for its outcome. Raises ClientFault."""
         value, name = request.SerializeToString(), request.DESCRIPTOR.name
         if len(value) > VALUE_BYTES_MAX:
@@ -118,7 +120,9 @@ class Bookkeeper:
             if is_waiting:
                 await self.moved_on(positions)
             else:
-                await self.ctx.client.put_record(CLEARING_REQUESTS, name, value)
+                await self.ctx.client.put_record(
+                    CLEARING_REQUESTS, name, value, expected_version=expected_version
+                )
                 await self.sync()
         if outcome.fingerprint != requests.fingerprint(value):
             raise ClientFault("ALREADY_EXISTS", "this request_id was used for another request")
@@ -127,7 +131,22 @@ class Bookkeeper:
         return str(outcome.message)
 
     async def verify(self) -> pb.VerifyClearingResponse:
-        """Stop at the events of the engines' snapshots and compare with them."""
+        """Compare with the engines."""
+        async with self.engines() as engines:
+            result = await self.look(partial(engine_balances.compare, engines=engines))
+        problem = f"{len(result.breaks)} balances differ from the engine: exctl clearing reconcile"
+        self.ctx.alarm("reconciliation", problem if result.breaks else "")
+        return result
+
+    async def open_ledger(self) -> None:
+        """Give the general ledger its opening balances, if it lacks them."""
+        if not self._ledger_head.is_open:
+            async with self.engines() as engines, self._applying:
+                await self._write(partial(open_ledger, engines=engines), self.positions)
+
+    @asynccontextmanager
+    async def engines(self) -> AsyncIterator[dict[int, Engine]]:
+        """A snapshot of each shard. The books stay at the same events meanwhile."""
         await self.sync()
         async with self._verifying, self._paused():
             engines, targets = {}, {}
@@ -141,10 +160,7 @@ class Bookkeeper:
             for shard in self.ctx.shards:
                 if not await shard.if_up(self._reach(shard.number, targets[shard.number].seq)):
                     raise shard.outage()
-            result = await self.look(partial(engine_balances.compare, engines=engines))
-        problem = f"{len(result.breaks)} balances differ from the engine: exctl clearing reconcile"
-        self.ctx.alarm("reconciliation", problem if result.breaks else "")
-        return result
+            yield engines
 
     async def _reach(self, shard: int, seq: int) -> bool:
         await self._until(lambda: self.positions[shard].seq >= seq)

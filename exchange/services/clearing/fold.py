@@ -25,15 +25,17 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
 from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
+from exchange.model.money.payments import FUNDING_OPERATOR
 from exchange.model.money.perpetual import MarginMoved, MarginWarning, PerpetualChanged
 from exchange.model.money.transfer import WithdrawalHoldChanged
 from exchange.model.money.valuation import ValuationChanged
-from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS, POSTINGS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.versions.rules_version import RULES_11, RulesActivated
 from exchange.services.clearing import requests, timetable, trades
+from exchange.services.clearing.accounting import own_accounts, payments
 from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.forced_trades import stored_flags
 from exchange.services.clearing.accounts.moves import Moves
@@ -254,6 +256,9 @@ class _Command:
                 books.in_transit.add((event.account_id, event.currency), -event.amount)
             case risk.PositionAdjusted() if event.operator == SHARD_OPERATOR:
                 books.in_transit.add((event.account_id, f"#{event.instrument_id}"), -event.qty)
+            case risk.CashAdjusted() if event.operator == FUNDING_OPERATOR:
+                with payments.cash_event(books, event):
+                    self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
             case risk.CashAdjusted() if not self._is_booked:
                 self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
             case risk.PositionAdjusted() if not self._is_booked:
@@ -306,6 +311,11 @@ class _Command:
             case PerpetualChanged(terms=terms):
                 key = book_id(books, self._shard, terms.instrument_id)
                 market.perpetuals.put(key, market.perpetuals.get(key, 0))
+                own_accounts.follow_fund(books, key, terms.insurance_account_id)
+            case RecordChanged(record=record) if record.namespace == OWN_ACCOUNTS:
+                own_accounts.follow_record(books, record.key, is_own=not event.deleted)
+            case RecordChanged(deleted=0, record=record) if record.namespace == POSTINGS:
+                payments.follow_postings(books, record)
             case ev.MemberChanged(member=member):
                 market.members.put(member.member_id, member.name)
             case ev.AccountChanged():

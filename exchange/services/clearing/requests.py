@@ -12,12 +12,14 @@ from typing import Any
 
 from google.protobuf.message import DecodeError
 
+from exchange.api.v1 import accounting_service_pb2
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import AssetClass
 from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.services.clearing import fields, timetable
+from exchange.services.clearing.accounting import moves
 from exchange.services.clearing.accounts import currencies
 from exchange.services.clearing.assets import (
     amounts_owed,
@@ -50,7 +52,9 @@ def decode_request(name: str, value: bytes) -> Any:
     """The request in a record. Raises UnreadableRecord."""
     with suppress(DecodeError):
         if name in _HANDLERS:
-            return getattr(pb, name).FromString(value)
+            return (getattr(pb, name, None) or getattr(accounting_service_pb2, name)).FromString(
+                value
+            )
     raise UnreadableRecord(
         f"record {CLEARING_REQUESTS} {name!r} is damaged or from a newer release, and was not "
         "applied; send the request again, or remove it with `exctl record delete`"
@@ -191,6 +195,7 @@ _HANDLERS: dict[str, Callable[[Books, Any], Plan]] = {
     "DeclareDefaultRequest": default.declare,
     "DepositoryAdvice": advices.accept,
     "ExerciseOptionRequest": options.exercise,
+    "MoveHouseFundsRequest": moves.plan,
     "PostCollateralRequest": margin.post_collateral,
     "RetryClearingCommandsRequest": _retry,
     "RunSettlementRequest": _run_settlement,

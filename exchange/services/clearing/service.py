@@ -12,8 +12,10 @@ from exchange.services.runtime import Context, Service
 
 async def run(ctx: Context[Config]) -> None:
     """Take the lease, follow the log, serve the API and act."""
+    from exchange.api.v1.accounting_service_pb2 import DESCRIPTOR as ACCOUNTING
     from exchange.api.v1.clearing_service_pb2 import DESCRIPTOR
     from exchange.services.clearing.agent import Agent
+    from exchange.services.clearing.api.accounting_servicer import AccountingServicer
     from exchange.services.clearing.api.servicer import Servicer
     from exchange.services.clearing.bookkeeper import Bookkeeper
     from exchange.services.clearing.books.rebuild import set_books_aside
@@ -32,7 +34,10 @@ async def run(ctx: Context[Config]) -> None:
     couriers.start(keeper)
     agent = Agent(keeper)
     await agent.learn_rules()
-    await ctx.serve_grpc(DESCRIPTOR.services_by_name["ClearingService"], Servicer(keeper))
+    await ctx.serve_grpc(
+        (DESCRIPTOR.services_by_name["ClearingService"], Servicer(keeper)),
+        (ACCOUNTING.services_by_name["AccountingService"], AccountingServicer(keeper)),
+    )
     if ctx.config.option_marks_s:
         ctx.spawn(supply_marks(keeper, ctx.config.option_marks_s))
     await agent.show_health()

@@ -81,6 +81,11 @@ async def require_at_home(ctx: Context[Any], member: str, asset: str, amount: st
     raise fields.refused(why)
 
 
+async def withdrawable(ctx: Context[Any], whose: dict[str, str], asset: str) -> int:
+    """What all shards together would let an account withdraw."""
+    return sum([_amount((await _balance(x, whose, asset)).withdrawable) for x in ctx.shards])
+
+
 async def _balance(shard: Shard, whose: dict[str, str], asset: str) -> Balance:
     try:
         (held,) = await shard.client.portfolios(whose["member"], account=whose["account"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.model.units import DAY_NS
+from exchange.services.clearing.accounting import closing
 from exchange.services.clearing.accounts import charges, valuation
 from exchange.services.clearing.assets import bonds, corporate_actions, expiry, fixing
 from exchange.services.clearing.books.ledger import Books
@@ -66,6 +67,7 @@ def _end_day(books: Books) -> None:
     charges.accrue_interest(books)
     charges.review_tiers(books)
     valuation.end_day(books)
+    closing.end_day(books)
 
 
 def _begin_day(books: Books) -> None:

@@ -16,6 +16,7 @@ from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.assets.bonds import accrued_amount
+from exchange.services.clearing.books.chart import CUSTOMERS, FEES
 from exchange.services.clearing.books.history import ORDER_COLUMNS
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg, Obligation, TradeRow
@@ -85,6 +86,7 @@ class _Sums:
     def book(self) -> list[Obligation]:
         """Post the sums, and return the obligations that they changed."""
         books, changed = self._books, []
+        earned: defaultdict[str, int] = defaultdict(int)
         for both, (qty, cash, fees) in self._sums.items():
             key, account = divmod(both, 1 << _ID_BITS)
             instrument, (due, is_deferred) = books.market.instruments[key], self.terms[key]
@@ -96,6 +98,9 @@ class _Sums:
             books.count_perpetual(account, key, -cash, -fees)
             if fees:
                 books.settled.add((account, instrument.currency), -fees)
+                earned[instrument.currency] += fees
+        for asset, fees in earned.items():
+            books.general.post("trading fees", asset, fees, debit=CUSTOMERS, credit=FEES)
         return changed
 
 

@@ -64,7 +64,7 @@ class PerpetualServicer:
         return answer
 
     async def ListPerpetuals(
-        self, request: pb.ListPerpetualsRequest, _: Call
+        self, request: pb.ListPerpetualsRequest, call: Call
     ) -> pb.ListPerpetualsResponse:
         """Those named, or all that are active."""
         size, symbols = page_size(request.page_size), request.symbols
@@ -78,9 +78,12 @@ class PerpetualServicer:
         rows = (
             to.describe_perpetual(view, listed[n], self._directory) for n, view in views.items()
         )
+        found = await self._core.feeds.turns.read(rows)
+        for row, view in zip(found, views.values(), strict=True) if call.principal.operator else ():
+            row.liquidating_pools = view.liquidating
         return pb.ListPerpetualsResponse(
             header=response_header(self._core),
-            perpetuals=await self._core.feeds.turns.read(rows),
+            perpetuals=found,
             next_page_token=encode_page_token(rest[size - 1], *symbols) if rest[size:] else "",
         )
 

@@ -110,6 +110,9 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
             Section("Other activity", _titled(sections["Other activity"], _ACTIVITY)),
             Section("Closed lots", _titled(sections["Closed lots"], _LOTS)),
         ]
+        if fees := sections.get("Payment fees"):
+            tables.append(Section("Payment fees", _titled(fees, _ACTIVITY)))
+            notes.append("Deposits and withdrawals are shown with their fees already charged.")
     addresses = [["Account holder", *_address(head.holder)]]
     if head.broker.party != head.holder.party:
         addresses.append(["Broker", *_address(head.broker)])

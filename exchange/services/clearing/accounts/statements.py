@@ -86,6 +86,7 @@ def tabulate(report: Report, form: str, capacity: str) -> dict[str, Rows]:
             **sections,
             "Other activity": [_activity(report, entry) for entry in moved],
             "Closed lots": table(map(report.lot_view, report.lots(closed=True)), _LOTS),
+            "Payment fees": _payment_fees(report),
         }
     if sum(map(len, sections.values())) > most:
         raise fields.refused(
@@ -215,6 +216,21 @@ def _activity(report: Report, entry: Entry) -> dict[str, str | Decimal]:
         "amount": amount,
         "asset": asset,
     }
+
+
+def _payment_fees(report: Report) -> Rows:
+    """They are part of the deposits and withdrawals under "Other activity"."""
+    return [
+        {
+            "date": day,
+            "kind": one.kind,
+            "detail": one.id,
+            "amount": _padded(report, one.asset, text(-one.fee)),
+            "asset": one.asset,
+        }
+        for day, one in report.history.payments(report.account, report.start, report.end)
+        if one.fee
+    ]
 
 
 def _amount(report: Report, unit: str, shown: str) -> Decimal:

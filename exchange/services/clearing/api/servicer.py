@@ -55,7 +55,7 @@ class Servicer:
 
     async def _submit(self, request: Any, call: Call, rpc: str = "") -> Any:
         rpc = rpc or request.DESCRIPTOR.name.removesuffix("Request")
-        request.request_id = _scoped_id(request, call)
+        request.request_id = scoped_id(request, call)
         request.DiscardUnknownFields()
         summary = await self._keeper.submit(request)
         self._ctx.audit("action", call.principal, rpc, MessageToString(request, as_one_line=True))
@@ -144,7 +144,7 @@ class Servicer:
 
     async def PostCollateral(self, request: pb.PostCollateralRequest, call: Call) -> Any:
         """Move collateral. Cash that open orders reserve cannot be posted."""
-        key = _scoped_id(request, call)
+        key = scoped_id(request, call)
         await self._keeper.sync()
         is_retry = await self._keeper.look(lambda books: books.history.request(key))
         if request.member and fields.number(request.amount, "amount") > 0 and not is_retry:
@@ -334,7 +334,8 @@ def _isins(books: Books) -> dict[str, str]:
     return {one.symbol: one.isin for one in books.market.instruments.values()}
 
 
-def _scoped_id(request: Any, call: Call) -> str:
+def scoped_id(request: Any, call: Call) -> str:
+    """A request id that no other caller can use."""
     if not request.request_id:
         raise invalid("request_id", "is required; use a new UUID")
     return fingerprint(repr((call.principal.rights, request.request_id)).encode())

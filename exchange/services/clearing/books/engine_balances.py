@@ -76,6 +76,8 @@ def _perpetuals(
 def open_from(books: Books, engine: Engine, shard: int) -> None:
     """Add the balances of a shard that the books do not have yet, all taken as settled."""
     market = books.market
+    if not books.head.date:
+        books.general.set_open(is_open=False)
     books.head.date = books.head.date or date_at(engine.now_ns, books.rules.zone)
     books.note_rules(shard, engine.rules_version)
     for listed, phase, last_price, _ in engine.instruments():

@@ -9,12 +9,14 @@ from typing import Any, NamedTuple
 import msgspec
 import sqlalchemy as sa
 
+from exchange.model.money.payments import PaymentPosting
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.clearing.books import tables
 from exchange.services.clearing.books.records import Entry, Obligation, TradeRow, Valuation
 from exchange.services.clearing.books.tables import (
     CLOSED,
     JOURNAL,
+    PAYMENTS,
     PRICES,
     REQUESTS,
     TRADES,
@@ -187,6 +189,25 @@ class History:
         body = self._execute(sa.select(PRICES.c.body).where(PRICES.c.date == day)).scalar()
         return msgspec.json.decode(body or "{}", type=dict[str, tuple[int, int]])
 
+    def payment(self, key: str) -> PaymentPosting | None:
+        """How a deposit or withdrawal is booked."""
+        body = self.db.scalar(sa.select(PAYMENTS.c.body).where(PAYMENTS.c.id == key))
+        return _posting(body) if body else None
+
+    def put_payment(self, posting: PaymentPosting, day: str) -> None:
+        """Add or replace a payment. Without a `day`, it keeps its date."""
+        row = {"account": posting.account_id, "body": msgspec.json.encode(posting).decode()}
+        row |= {"date": day} if day else {}
+        update = PAYMENTS.update().where(PAYMENTS.c.id == posting.id).values(row)
+        if not self.db.execute(update).rowcount:
+            self.db.execute(PAYMENTS.insert().values(id=posting.id, **row))
+
+    def payments(self, account: int, start: str, end: str) -> list[tuple[str, PaymentPosting]]:
+        """An account's payments of some days, with their dates."""
+        wanted = PAYMENTS.c.account == account, PAYMENTS.c.date.between(start, end)
+        rows = self.db.execute(PAYMENTS.select().where(*wanted).order_by("date", "id"))
+        return [(row.date, _posting(row.body)) for row in rows]
+
     def request(self, request_id: str) -> sa.Row[Any] | None:
         """The outcome of a request that has been applied."""
         return self._execute(REQUESTS.select().where(REQUESTS.c.id == request_id)).first()
@@ -222,6 +243,10 @@ def _trade(row: sa.Row[Any]) -> TradeRow:
     return TradeRow._make(
         (row.trade_id or row[0], *row[1:_CASH], *cash, row[0], *row[_NUMBER + 1 :])
     )
+
+
+def _posting(body: str) -> PaymentPosting:
+    return decode_stored(f"a row of {PAYMENTS.name}", body, PaymentPosting)
 
 
 def _id(number: int) -> int:

@@ -15,9 +15,12 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.model.market.instrument import Instrument
+from exchange.model.money.perpetual import PaymentCause
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
+from exchange.services.clearing.books import chart
+from exchange.services.clearing.books.general_ledger import GeneralLedger
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import (
@@ -51,6 +54,15 @@ HOLD_PREFIX = "clr-hold-"
 AWAY_TRADE = "away trade"
 FLOWS = frozenset({"deposit", "withdrawal", "collateral"})
 """Journal kinds that are not investment results."""
+
+_OTHER_SIDES = {
+    **{cause.name.lower().replace("_", " "): chart.VARIATION for cause in PaymentCause},
+    "variation": chart.VARIATION,
+    AWAY_TRADE: chart.AWAY,
+    "cash in lieu": chart.ISSUERS,
+    "correction": chart.FEES,
+}
+"""In the general ledger, of the journal kinds whose rows need not sum to zero."""
 
 
 class Books:
@@ -96,6 +108,7 @@ class Books:
         self.now_ns, self.shards = 0, shards or {}
         self._heads = Stored(db, "head", int, Head)
         self.head = self._heads.get(0, Head())
+        self.general = GeneralLedger(db, self.market, self.head)
         self.settled = Stored(db, "settled", tuple[int, str], int)
         self.obligations = Stored(db, "obligation", int, Obligation)
         self.effects = Stored(db, "effect", str, Effect)
@@ -168,6 +181,7 @@ class Books:
         """Write all changes in the current transaction."""
         self._heads.put(0, self.head)
         self.history.flush()
+        self.general.save(self.history.db)
         for part in (
             *vars(self).values(),
             *vars(self.market).values(),
@@ -227,8 +241,9 @@ class Books:
     def record(
         self, kind: str, detail: str, leg: Leg, value: int | None = None, lots: str = ""
     ) -> None:
-        """Change a settled balance and write its journal row."""
+        """Change a settled balance, write its journal row, and book it in the general ledger."""
         account, unit, amount, _ = leg
+        self.general.follow(kind, leg, _OTHER_SIDES.get(kind, chart.UNASSIGNED))
         self.settled.add((account, unit), amount)
         if kind in FLOWS and account > 0:
             currency, rate = self.market.rate(unit)

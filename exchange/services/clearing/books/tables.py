@@ -27,6 +27,10 @@ PRICES = _table("prices", "date", "body")
 CLOSED = _table("closed_obligations", "id", "member", "instrument", "date", "body")
 REQUESTS = _table("requests", "id", "fingerprint", "reason", "message")
 NOTICES = _table("notices", "channel", "event_id", "body", "id")
+LEDGER = _table("ledger", "id", "entry", "date", "kind", "reference", "name", "asset", "credit")
+CLOSINGS = _table("closings", "date", "body")
+PAYMENTS = _table("payments", "id", "account", "date", "body")
+"""The last PaymentPosting of each payment. `date` is when its fee last changed."""
 
 
 def _v1(op: Operations) -> None:
@@ -81,7 +85,30 @@ def _v3(op: Operations) -> None:
     op.add_column("clearing_journal", sa.Column("lots", sa.Text))
 
 
-MIGRATIONS = [_v1, _v2, _v3]
+def _v4(op: Operations) -> None:
+    op.create_table(
+        "clearing_ledger",
+        sa.Column("id", sa.BigInteger().with_variant(sa.Integer(), "sqlite"), primary_key=True),
+        sa.Column("entry", sa.BigInteger),
+        *(sa.Column(x, sa.Text) for x in ("date", "kind", "reference", "name", "asset", "credit")),
+        sa.Index("clearing_ledger_date", "date", "id"),
+    )
+    op.create_table(
+        "clearing_closings",
+        sa.Column("date", sa.Text, primary_key=True),
+        sa.Column("body", sa.Text),
+    )
+    op.create_table(
+        "clearing_payments",
+        sa.Column("id", sa.Text, primary_key=True),
+        sa.Column("account", sa.BigInteger),
+        sa.Column("date", sa.Text),
+        sa.Column("body", sa.Text),
+        sa.Index("clearing_payments_account", "account", "date"),
+    )
+
+
+MIGRATIONS = [_v1, _v2, _v3, _v4]
 _CACHE = "PRAGMA cache_size = -65536"  # KiB: an index page for every account
 
 

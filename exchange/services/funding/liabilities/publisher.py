@@ -6,7 +6,6 @@ import asyncio
 import secrets
 import time
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
 
@@ -16,12 +15,11 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client import ClientError
-from exchange.engine.perpetual_views import PerpetualAccountView
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault
+from exchange.ledger.claims import insurance_accounts, margin_pools
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.money.perpetual import MarginMode
-from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, RECEIVED
+from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, OWN_ACCOUNTS, RECEIVED
 from exchange.model.store.shard_moves import RUNNING, Move
 from exchange.model.units import DAY_NS
 from exchange.services.funding.accounts import refused
@@ -101,15 +99,19 @@ class Publisher:
         for one in await self._books.where(is_unbooked=True):
             await self._books.find(one.id)
         before = await self._traffic()
+        own, declared = set[str](), {key for key, _ in ctx.records.items(OWN_ACCOUNTS)}
         for shard in ctx.shards:
             if (taken := await shard.if_up(shard.snapshot())) is None:
                 raise shard.outage()
             events.append(str(taken[1].seq))
-            await asyncio.to_thread(_add_cash, balances, taken[0])
+            own |= await asyncio.to_thread(_add_cash, balances, taken[0], declared)
         if before is None or before != await self._traffic():
             raise refused("funds or a symbol are moving between shards; try again")
         for one in await self._books.where(PAYMENTS.c.state.in_(OPEN), kind=WITHDRAWAL):
             balances[one.asset][one.owner] -= one.booked  # debited, but still owed
+        for owed in balances.values():
+            for owner in own:
+                del owed[owner]
         return await self._store.write(partial(self._save, balances, events))
 
     async def _traffic(self) -> list[object] | None:
@@ -154,32 +156,18 @@ class Publisher:
         return pb.SignedLiabilities(**signed)
 
 
-def _add_cash(balances: Balances, engine: Engine) -> None:
+def _add_cash(balances: Balances, engine: Engine, declared: set[str]) -> set[str]:
+    """Returns the accounts that are the venue's own: the `declared` ids and the insurance funds."""
     members = {one.member_id: one.name for one in engine.members()}
-    currencies = {one.instrument_id: one.currency for one, *_ in engine.instruments()}
-    for account in engine.accounts():
-        owner = f"{members[account.member_id]}/{account.name}"
-        if held := engine.portfolio(account.account_id):
+    owners = {x.account_id: f"{members[x.member_id]}/{x.name}" for x in engine.accounts()}
+    for key, owner in owners.items():
+        if held := engine.portfolio(key):
             for row in held.balances:
                 balances[row.currency][owner] += row.cash
-        for currency, gain in _open_gains(engine.perpetual_account(account.account_id), currencies):
-            balances[currency][owner] += gain
-
-
-def _open_gains(
-    view: PerpetualAccountView, currencies: Mapping[int, str]
-) -> Iterator[tuple[str, int]]:
-    """What each margin pool has gained at the mark. It cannot lose more than its own money."""
-    cross, wallets = Counter[str](), Counter({x.currency: x.balance for x in view.wallets})
-    for position in view.positions:
-        currency = currencies[position.instrument_id]
-        gain = position.unrealised + position.funding_due
-        if position.mode == MarginMode.ISOLATED:
-            yield currency, max(gain, -position.isolated_margin)
-        else:
-            cross[currency] += gain
-    for currency in {*cross, *wallets}:
-        yield currency, max(cross[currency], -wallets[currency])
+    for pool in margin_pools(engine):
+        balances[pool.currency][owners[pool.account_id]] += pool.claim
+    funds = set(insurance_accounts(engine).values())
+    return {owner for key, owner in owners.items() if key in funds or str(key) in declared}
 
 
 def _save_tree(db: sa.Connection, number: int, asset: str, owed: Counter[str]) -> Total:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -29,7 +30,8 @@ class ServiceApprovals:
     `is_urgent(request)`, if it has that method, never waits.
     """
 
-    def __init__(self, home: Shard) -> None:
+    def __init__(self, home: Shard, is_open: Callable[[], bool] = bool) -> None:
+        self._is_open = is_open
         self._home, self._records = home, home.directory.records
         self._actions: dict[str, Handler] = {}
 
@@ -44,11 +46,13 @@ class ServiceApprovals:
         )
 
         is_urgent = getattr(servicer, "is_urgent", lambda _: False)
+        is_always = describe(method).rules.approval_case == "always"
 
         async def guarded(request: Any, call: Call) -> Any:
             if is_staff_request(request, call.principal):
                 await self._home.sync()
-                if waits(self._records, kind, call.principal) and not is_urgent(request):
+                is_held = waits(self._records, kind, call.principal) and not is_urgent(request)
+                if is_held or (is_always and not self._is_open()):
                     await held(request, call.principal)
             return await handler(request, call)
 

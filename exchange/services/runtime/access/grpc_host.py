@@ -80,7 +80,7 @@ class GrpcHost(grpc.aio.ServerInterceptor):
             deadline_s_max=limits.deadline_s_max,
             message_bytes_max=limits.message_bytes,
         )
-        self._approvals = ServiceApprovals(ctx.home)
+        self._approvals = ServiceApprovals(ctx.home, lambda: ctx.auth.is_open)
         for descriptor, servicer in apis:
             # Errors are relayed twice: of the handler, which also runs after an approval, and
             # of holding the request.

@@ -14,6 +14,7 @@ from exchange.client import ClientError, instrument
 from exchange.client.clearing_calls import Clearing
 from exchange.config.node_config import ChaosConfig
 from exchange.files.text import replace_text
+from tests.exchange.services.clearing.ledger_checks import check_ledger
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -129,6 +130,7 @@ class Desk(Clearing):
     async def reconcile(self):
         await self.idle()
         assert not (await self.call("VerifyClearing")).breaks
+        await check_ledger(self.admin)
 
 
 @asynccontextmanager

@@ -1,0 +1,113 @@
+"""Value the members' accounts for a balance sheet, and close the general ledger's day."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+import msgspec
+
+from exchange.ledger.claims import Pool
+from exchange.model.money.risk import AccountType
+from exchange.model.versions.stored_format import decode_stored
+from exchange.services.clearing.books import chart
+from exchange.services.clearing.books.general_ledger import VALUATION, Amounts
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.stored import json_text
+from exchange.services.clearing.books.tables import CLOSINGS
+
+
+class Closing(NamedTuple):
+    """The general ledger at one moment."""
+
+    balances: Amounts
+    earned: Amounts
+
+
+class StoredClosing(msgspec.Struct):
+    """A `Closing`, as rows of account, asset and credit."""
+
+    balances: list[tuple[str, str, int]]
+    earned: list[tuple[str, str, int]]
+
+
+def valuation(books: Books, pools: Iterable[Pool] | None = None) -> Amounts:
+    """The entry that brings the accounts of members, and their debts, to the present value.
+
+    As in the proof of liabilities, no account's debt reduces what is owed to the others.
+    """
+    general, entry = books.general, Amounts()
+    worth = Counter(general.unpaid)
+    for table in (books.settled, books.pending):
+        worth.update({k: x for k, x in table.items() if k[0] > 0 and not k[1].startswith("#")})
+    for pool in _pools(books) if pools is None else pools:
+        worth[pool.account_id, pool.currency] += pool.claim
+        entry[chart.BAD_DEBT, pool.currency] += pool.gain - pool.claim
+        entry[chart.VARIATION, pool.currency] -= pool.gain
+    entry.update({(chart.VARIATION, asset): gain for asset, gain in general.unrealised.items()})
+    for (account, asset), amount in worth.items():
+        name = general.name_of(account)
+        if name == chart.CUSTOMERS:
+            entry[name, asset] -= general.unpaid.get((account, asset), 0)
+            if amount < 0:
+                name = chart.BAD_DEBT if is_unsecured(books, account) else chart.LOANS
+        entry[name, asset] += amount
+    entry.subtract({key: x for key, x in general.balances.items() if chart.is_valued(key[0])})
+    for (_, asset), amount in list(entry.items()):
+        entry[chart.UNEXPLAINED, asset] -= amount  # stays 0 unless a booking bypassed the ledger
+    return entry
+
+
+def is_unsecured(books: Books, account: int) -> bool:
+    """Whether a debt of an account is one that the venue never agreed to, or has seen fail."""
+    kind, found = books.market.account_types.get(account), books.market.accounts.get(account)
+    if found is None or found.member_id in books.defaulted or kind == AccountType.CASH:
+        return True
+    return account in books.general.reversed
+
+
+def now(books: Books, pools: Iterable[Pool] | None = None) -> Closing:
+    """What the day would close with. It changes nothing."""
+    found = Closing(Counter(books.general.balances), Counter(books.general.earned))
+    found.balances.update(entry := valuation(books, pools))
+    found.earned.update({k: x for k, x in entry.items() if chart.section(k[0]) == chart.EQUITY})
+    return found
+
+
+def revalue(books: Books, kind: str, rest: str) -> None:
+    """Book the valuation. `rest` takes what does not balance."""
+    for (name, asset), amount in valuation(books).items():
+        if name != chart.UNEXPLAINED:
+            books.general.post(kind, asset, amount, debit=rest, credit=name)
+        if name == chart.VARIATION:
+            books.general.unrealised.add(asset, -amount)
+
+
+def end_day(books: Books) -> None:
+    """Store the day's totals and its closing balances."""
+    general = books.general
+    if general.head.is_open:
+        revalue(books, VALUATION, chart.UNEXPLAINED)
+        parts = (sorted((*k, x) for k, x in y.items()) for y in (general.balances, general.earned))
+        books.history.add(CLOSINGS, books.head.date, json_text(StoredClosing(*parts)))
+    general.end_day()
+
+
+def at_end_of(books: Books, day: str) -> Closing | None:
+    """A stored closing."""
+    row = books.history.db.execute(CLOSINGS.select().where(CLOSINGS.c.date == day)).first()
+    if row is None:
+        return None
+    stored = decode_stored(f"a row of {CLOSINGS.name}", row.body, StoredClosing)
+    return Closing(*(Counter({x[:2]: x[2] for x in y}) for y in (stored.balances, stored.earned)))
+
+
+def _pools(books: Books) -> Iterator[Pool]:
+    """No event says how margin is divided, so an account's pools of a currency count as one."""
+    market, gains = books.market, Counter(dict.fromkeys(books.in_perpetuals, 0))
+    for (account, key), cost in books.perpetual_costs.items():
+        instrument = market.instruments[key]
+        value = books.total(account, f"#{key}") * market.unit_value(instrument)
+        gains[account, instrument.currency] += value - cost
+    return (Pool(*key, books.in_perpetuals.get(key, 0), gain) for key, gain in gains.items())

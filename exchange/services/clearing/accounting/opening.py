@@ -1,0 +1,52 @@
+"""Open the general ledger of books that were upgraded, or that began with a snapshot."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from exchange.engine.port import Engine
+from exchange.ledger.accounts import Kind
+from exchange.ledger.claims import insurance_accounts
+from exchange.ledger.ledger import Ledger
+from exchange.model.store.namespaces import OWN_ACCOUNTS
+from exchange.model.store.record_store import RECORDS_MAX
+from exchange.services.clearing.accounting import closing, own_accounts
+from exchange.services.clearing.books import chart
+from exchange.services.clearing.books.general_ledger import OPENING
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.shard_events import book_id
+
+_NAMES = {Kind.FEES: chart.FEES, Kind.CLEARING: chart.VARIATION}
+
+
+def open_ledger(books: Books, engines: Mapping[int, Engine]) -> None:
+    """Book what is missing against UNASSIGNED. The engines have applied the same events."""
+    general = books.general
+    if general.head.is_open:
+        return
+    missing = Counter(
+        {
+            (general.name_of(account), unit): amount
+            for (account, unit), amount in books.settled.items()
+            if account < 0 and not unit.startswith("#")
+        }
+    )
+    for record in engines[0].records(OWN_ACCOUNTS, "", RECORDS_MAX):
+        own_accounts.follow_record(books, record.key, is_own=True)
+    for shard, engine in engines.items():
+        for key, account in insurance_accounts(engine).items():
+            own_accounts.follow_fund(books, book_id(books, shard, key), account)
+        ledger = Ledger()
+        ledger.load(engine)
+        for (kind, _, unit), amount in ledger.balances_after((Kind.FEES, 0, (0, ""))):
+            if kind in _NAMES:
+                missing[_NAMES[kind], unit.currency] += amount
+    counted = {chart.VARIATION, *chart.OF_HOUSE.values()}
+    missing.subtract({key: x for key, x in general.balances.items() if key[0] in counted})
+    missing.subtract({key: x for key, x in general.earned.items() if key[0] == chart.FEES})
+    with general.entry(OPENING, ""):
+        for (name, asset), amount in missing.items():
+            general.post(OPENING, asset, amount, debit=chart.UNASSIGNED, credit=name)
+        closing.revalue(books, OPENING, chart.UNASSIGNED)
+    general.set_open(is_open=True)
