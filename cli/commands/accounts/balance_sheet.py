@@ -46,6 +46,9 @@ def balance_sheet(app: App, /, **fields: str | None) -> None:
     for sheet in found.sheets:
         if sheet.equity.startswith("-"):
             warn(f"warning: the venue owes {sheet.equity[1:]} {sheet.asset} more than it has")
+        for line in sheet.lines:
+            if line.name == "custody:unassigned" and Decimal(line.amount) > 0:
+                warn(f"warning: {line.amount} {sheet.asset} came through no custodian")
 
 
 def _lines(sheet: Any) -> Iterator[tuple[str, str, str]]:

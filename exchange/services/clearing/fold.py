@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import nullcontext
 from fractions import Fraction
 from functools import cached_property
 from itertools import groupby
@@ -256,11 +257,8 @@ class _Command:
                 books.in_transit.add((event.account_id, event.currency), -event.amount)
             case risk.PositionAdjusted() if event.operator == SHARD_OPERATOR:
                 books.in_transit.add((event.account_id, f"#{event.instrument_id}"), -event.qty)
-            case risk.CashAdjusted() if event.operator == FUNDING_OPERATOR:
-                with payments.cash_event(books, event):
-                    self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
             case risk.CashAdjusted() if not self._is_booked:
-                self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
+                self._adjust_cash(event)
             case risk.PositionAdjusted() if not self._is_booked:
                 self._adjust(
                     Leg(event.account_id, f"#{event.instrument_id}", event.qty, event.price),
@@ -332,6 +330,11 @@ class _Command:
                 if self._request_id.startswith(HOLD_PREFIX):
                     manual = books.holds_on(self._shard).get(balance, (0, 0))[1]
                 books.holds_on(self._shard).put(balance, (hold.amount, manual))
+
+    def _adjust_cash(self, event: risk.CashAdjusted) -> None:
+        is_payment = event.operator == FUNDING_OPERATOR
+        with payments.cash_event(self._books, event) if is_payment else nullcontext():
+            self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
 
     def _adjust(self, leg: Leg, reason: str) -> None:
         books, security = self._books, self._books.market.security(leg.unit)

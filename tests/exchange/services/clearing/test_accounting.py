@@ -53,7 +53,8 @@ async def book(desk, reason, amount):
 
 
 async def post(desk, key, kind, *amounts):
-    posting = PaymentPosting(key, kind, 1, "USD", "bank", *(x * ONE for x in amounts))
+    account = 0 if kind == "costs" else 1
+    posting = PaymentPosting(key, kind, account, "USD", "bank", *(x * ONE for x in amounts))
     await desk.admin.put_record(POSTINGS, "new", msgspec.json.encode([posting]))
 
 

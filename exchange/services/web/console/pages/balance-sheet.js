@@ -23,11 +23,7 @@ const TOTALS = [
   amount("Of which customers", "customers"),
   amount("Equity", "equity"),
   amount("Income", "netIncome"),
-  {
-    title: "Liabilities are",
-    value: ({ equity }) =>
-      html`<${Badge} tone=${equity < 0 ? "down" : "up"}>${equity < 0 ? "Not covered" : "Covered"}<//>`,
-  },
+  { title: "In the books", value: cover },
 ];
 const LINES = [
   { title: "Section", value: (row) => format.words(row.section) },
@@ -36,6 +32,14 @@ const LINES = [
   amount("Income", "income"),
 ];
 const JOURNAL = ["date", "entry", "kind", "reference", "name", "asset", "debit", "credit"];
+
+function cover({ equity, lines }) {
+  if (equity < 0) return html`<${Badge} tone="down">Not covered<//>`;
+  if (lines.some((line) => line.name === "custody:unassigned" && line.amount > 0)) {
+    return html`<${Badge} tone="warn">Not all at a custodian<//>`;
+  }
+  return html`<${Badge} tone="up">Covered<//>`;
+}
 
 /** An account that has been emptied still shows its income. */
 function linesOf({ lines, income }) {
