@@ -14,8 +14,8 @@ from tests.conformance.judges import program
 
 
 @contextmanager
-def postgres():
-    """Yields the URL of an empty database."""
+def postgres(port=0, standby_of=""):
+    """Yields the URL of an empty database, or of a standby that gets no later commits."""
     programs = program("initdb", *Path("/usr/lib/postgresql").glob("*/bin")).parent
     user = "nobody" if os.geteuid() == 0 else None  # the server does not run as root
     with tempfile.TemporaryDirectory() as folder:
@@ -26,8 +26,12 @@ def postgres():
 
         if user:
             shutil.chown(folder, user)
-        port = free_port()
-        run("initdb", "--no-sync", "-A", "trust", "-U", "lockstep", "-E", "UTF8", "--no-locale")
+        port = port or free_port()
+        if standby_of:
+            run("pg_basebackup", "--no-sync", "-c", "fast", "-d", standby_of)
+            Path(folder, "data/standby.signal").touch()
+        else:
+            run("initdb", "--no-sync", "-A", "trust", "-U", "lockstep", "-E", "UTF8", "--no-locale")
         run("pg_ctl", "start", "-l", "log", "-o", f"-F -h 127.0.0.1 -p {port} -k {folder}")
         try:
             yield f"postgresql://lockstep@127.0.0.1:{port}/postgres"

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
+import psycopg
 import pytest
 import sqlalchemy as sa
 from playwright.async_api import expect
 
+from cli.local.ports import free_port
 from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.funding.liabilities.sum_tree import verify
 from tests.conformance.browser import check_accessible, console, rows
@@ -17,6 +22,7 @@ from tests.conformance.judges import judge_python
 from tests.conformance.postgres import postgres
 from tests.customer_rig import enrolled
 from tests.exchange.services.funding.rig import call, funded, incoming
+from tests.exchange.services.funding.test_store_rewinds import answer, recovered
 from tests.service_rig import refusal
 from tests.web_rig import web_venue
 
@@ -47,6 +53,31 @@ async def test_payments_and_proofs_on_postgres_with_encryption(tmp_path):
             assert (await d.reaches(key, "completed")).address == "home"
             stored = sa.text("SELECT address FROM funding_payments")
             assert ("home",) not in await d.v.context("funding").stores[0].rows(stored)
+
+
+async def test_a_lossy_postgres_failover_refunds_no_paid_withdrawal(tmp_path):
+    with ExitStack() as primary, ExitStack() as standby:
+        first, port = primary.enter_context(postgres()), free_port()
+        hosts = f"host=127.0.0.1:{sa.make_url(first).port}&host=127.0.0.1:{port}"
+        url = f"postgresql://lockstep@/postgres?{hosts}&target_session_attrs=read-write"
+        async with funded(tmp_path, database=url) as d:
+            await d.wire("5000")
+            paid, claimed = [await d.withdraw(x, asset="USD") for x in ("1200", "300")]
+            for key in (paid, claimed):
+                await d.review(key, "approve")
+            second = await asyncio.to_thread(standby.enter_context, postgres(port, first))
+            for key in (paid, claimed):
+                await d.review(key, "claim")
+            await d.settle(paid, "completed", reference="out")
+            with psycopg.connect(second) as db:  # blocks the loop, so the service sees no outage
+                db.execute("SELECT pg_promote()")
+            primary.close()
+            for key in (paid, claimed):
+                assert not await answer(partial(call, d.ann, "CancelWithdrawal", id=key))
+                assert not await answer(partial(d.review, key, "claim"))
+            await recovered(d)
+            await d.reaches(paid, "completed")
+            assert await d.booked("USD") == "3500"
 
 
 async def inspect(page, path):
@@ -124,3 +155,25 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
             await page.route("**/liabilities/proof?*", understate)
             await click(page, "Verify my balances")
             await expect(page.get_by_role("alert")).to_contain_text("not part of the signed total")
+
+
+async def test_staff_reconcile_reverse_and_release_in_the_console(tmp_path):
+    async with funded(tmp_path, "identity", "clearing", rig=web_venue) as d:
+        await d.wire("9000")
+        d.wallet.received = 2
+        async with console(d.v.url, await d.v.user_token("rita", "risk"), "payments") as page:
+            await click(page, "Ask custodians")
+            await complete(page, {}, "Confirm")
+            await expect(rows(page, "Reconciliation")).to_contain_text("Surplus")
+            await click(page, "Enter balance")
+            await complete(page, {"Asset": "USD", "Balance": "0"}, "Confirm")
+            await expect(rows(page, "Stopped payouts")).to_contain_text("lacks 9000 USD")
+            await page.get_by_label("Deposits shown").get_by_text("All").click()
+            await click(page, "Reverse")
+            await complete(page, {"Reason, shown to the customer": "recalled"}, "Confirm")
+            await expect(rows(page, "Deposits")).to_contain_text("Reversed")
+            await expect(rows(page, "Stopped payouts")).to_have_count(2)
+            await inspect(page, tmp_path / "stops")
+            await click(rows(page, "Stopped payouts").filter(has_text="alice/ann"), "Release")
+            await complete(page, {}, "Confirm")
+            await expect(rows(page, "Stopped payouts")).to_have_count(1)

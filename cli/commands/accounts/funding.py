@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from decimal import Decimal
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
@@ -9,15 +11,19 @@ import click
 
 from cli.commands.accounts.payments import show
 from cli.framework.confirm import confirm
+from cli.framework.exit_codes import UNHEALTHY
 from cli.framework.params import CODE, NUMBER
+from cli.framework.tables import column_options
+from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 
 if TYPE_CHECKING:
     from cli.framework.output import Columns
 
-funding = noun("funding", "Payments for staff: set, assets, approve, reject, claim, settle, erase.")
+funding = noun("funding", "Payments for staff: terms, decisions, stops and reconciliation.")
 note_option = click.option("--note", default="", help="Shown to the customer.")
 
+RECONCILE_S = 120.0
 LISTED = (
     "asset",
     "custodian",
@@ -98,7 +104,7 @@ _add_decision("claim", "Take an approved withdrawal to pay it by hand. Pay only 
 
 @funding.command("settle", cls=Verb)
 @click.argument("id")
-@click.argument("outcome", type=click.Choice(["completed", "failed", "unsent"]))
+@click.argument("outcome", type=click.Choice(["completed", "failed", "unsent", "reversed"]))
 @click.option("--reference", default="", help="The bank's or chain's id of the transaction.")
 @click.option("--amount", type=NUMBER, help="What arrived of a deposit, if not as announced.")
 @note_option
@@ -108,13 +114,107 @@ def settle(app: App, /, **given: Any) -> None:
     """Record what the bank or wallet did.
 
     A completed deposit is credited. A failed withdrawal is refunded, and an unsent one goes back
-    to review.
+    to review. A reversed deposit is debited, and stops the account's withdrawals.
 
     \b
-    Example:
+    Examples:
+      exctl funding settle ID reversed --note "recalled by the bank"
       exctl funding settle ID completed --reference "wire 4711"
     """
     show(app, app.call("SettlePayment", **given).payment)
+
+
+@funding.command("reconcile", cls=Verb)
+@click.argument("file", required=False)
+@click.option("--asset", default="", help="Without FILE: only this asset.")
+@click.option("--decimal-mark", type=click.Choice([".", ","]), help="Default: detect.")
+@column_options
+@date_order_option
+@with_app
+def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None:
+    """Compare the ledger with what custodians hold, or with a CSV or xlsx statement.
+
+    FILE has the columns asset and balance, and perhaps custodian and date. A shortfall stops the
+    asset's automatic payouts, and exits with 5.
+
+    \b
+    Examples:
+      exctl funding reconcile
+      exctl funding reconcile bank.csv --default date=2027-01-31
+    """
+    from exchange.services.funding.reconciliation.statement import read_statement
+
+    statement = read_statement(file, **reading) if file else []
+    app.connection = replace(app.connection, timeout_s=max(app.connection.timeout_s, RECONCILE_S))
+    results = app.call("ReconcileCustody", asset=asset, statement=statement).results
+    _show_results(app, results, {})
+    if any(row.result == "shortfall" for row in results):
+        raise click.exceptions.Exit(UNHEALTHY)
+
+
+@funding.command("reconciliations", cls=Verb)
+@with_app
+def reconciliations(app: App) -> None:
+    """List the newest reconciliation of each asset and custodian.
+
+    \b
+    Example:
+      exctl funding reconciliations
+    """
+    first: Columns[Any] = {
+        "time": lambda row: f"{row.time.ToDatetime():%Y-%m-%dT%H:%M:%SZ}",
+        "source": lambda row: row.source,
+    }
+    _show_results(app, app.call("ListReconciliations").results, first)
+
+
+def _show_results(app: App, results: Any, first: Columns[Any]) -> None:
+    def details(row: Any) -> str:
+        more = row.in_flight_count - len(row.in_flight)
+        flights = ", ".join(f"{one.id} {one.amount}" for one in row.in_flight)
+        return f"{flights} and {more} more" if more else flights or row.note
+
+    columns: Columns[Any] = {
+        **first,
+        **_columns("asset", "custodian", "date", "result"),
+        "books": lambda row: row.books and Decimal(row.books),
+        "held": lambda row: row.held and Decimal(row.held),
+        "unexplained": lambda row: row.unexplained and Decimal(row.unexplained),
+        "details": details,
+    }
+    app.output.rows("results", results, columns)
+
+
+@funding.command("stops", cls=Verb)
+@with_app
+def stops(app: App) -> None:
+    """List the accounts and assets whose payouts a reversal or shortfall has stopped.
+
+    \b
+    Example:
+      exctl funding stops
+    """
+    app.output.rows("stops", app.rows("ListPayoutStops"), _columns("target", "reason"))
+
+
+@funding.command("release", cls=Verb)
+@click.argument("target")
+@request_id_option
+@with_app
+def release(app: App, target: str, request_id: str | None) -> None:
+    """Let MEMBER/ACCOUNT withdraw again, or resume an asset's payouts despite its shortfall.
+
+    \b
+    Examples:
+      exctl funding release broker/ann
+      exctl funding release BTC
+    """
+    target = target if "/" in target else target.upper()
+    versions = [stop.version for stop in app.rows("ListPayoutStops") if stop.target == target]
+    if not versions:
+        raise click.UsageError(f"{target!r} is not stopped; `exctl funding stops` lists what is")
+    done = app.call("ReleasePayouts", target=target, version=max(versions), request_id=request_id)
+    app.output.rows("released", done.released, _columns("target", "reason"))
 
 
 @funding.command("erase", cls=Verb)

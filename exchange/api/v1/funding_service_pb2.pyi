@@ -491,3 +491,121 @@ class GetLiabilityProofResponse(_message.Message):
     owner: str
     leaves: _containers.RepeatedCompositeFieldContainer[LiabilityLeaf]
     def __init__(self, signed: _Optional[_Union[SignedLiabilities, _Mapping]] = ..., owner: _Optional[str] = ..., leaves: _Optional[_Iterable[_Union[LiabilityLeaf, _Mapping]]] = ...) -> None: ...
+
+class PayoutStop(_message.Message):
+    __slots__ = ("target", "reason", "version")
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    target: str
+    reason: str
+    version: int
+    def __init__(self, target: _Optional[str] = ..., reason: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+
+class ListPayoutStopsRequest(_message.Message):
+    __slots__ = ("page_size", "page_token")
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    page_size: int
+    page_token: str
+    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListPayoutStopsResponse(_message.Message):
+    __slots__ = ("stops", "next_page_token")
+    STOPS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    stops: _containers.RepeatedCompositeFieldContainer[PayoutStop]
+    next_page_token: str
+    def __init__(self, stops: _Optional[_Iterable[_Union[PayoutStop, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class ReleasePayoutsRequest(_message.Message):
+    __slots__ = ("request_id", "target", "version")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    target: str
+    version: int
+    def __init__(self, request_id: _Optional[str] = ..., target: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+
+class ReleasePayoutsResponse(_message.Message):
+    __slots__ = ("released",)
+    RELEASED_FIELD_NUMBER: _ClassVar[int]
+    released: _containers.RepeatedCompositeFieldContainer[PayoutStop]
+    def __init__(self, released: _Optional[_Iterable[_Union[PayoutStop, _Mapping]]] = ...) -> None: ...
+
+class StatedBalance(_message.Message):
+    __slots__ = ("asset", "balance", "custodian", "date", "row")
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    BALANCE_FIELD_NUMBER: _ClassVar[int]
+    CUSTODIAN_FIELD_NUMBER: _ClassVar[int]
+    DATE_FIELD_NUMBER: _ClassVar[int]
+    ROW_FIELD_NUMBER: _ClassVar[int]
+    asset: str
+    balance: str
+    custodian: str
+    date: str
+    row: int
+    def __init__(self, asset: _Optional[str] = ..., balance: _Optional[str] = ..., custodian: _Optional[str] = ..., date: _Optional[str] = ..., row: _Optional[int] = ...) -> None: ...
+
+class PaymentInFlight(_message.Message):
+    __slots__ = ("id", "amount")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    amount: str
+    def __init__(self, id: _Optional[str] = ..., amount: _Optional[str] = ...) -> None: ...
+
+class Reconciliation(_message.Message):
+    __slots__ = ("asset", "custodian", "source", "date", "result", "books", "held", "difference", "unexplained", "in_flight", "in_flight_count", "note", "time")
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    CUSTODIAN_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    DATE_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    BOOKS_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENCE_FIELD_NUMBER: _ClassVar[int]
+    UNEXPLAINED_FIELD_NUMBER: _ClassVar[int]
+    IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
+    IN_FLIGHT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
+    asset: str
+    custodian: str
+    source: str
+    date: str
+    result: str
+    books: str
+    held: str
+    difference: str
+    unexplained: str
+    in_flight: _containers.RepeatedCompositeFieldContainer[PaymentInFlight]
+    in_flight_count: int
+    note: str
+    time: _timestamp_pb2.Timestamp
+    def __init__(self, asset: _Optional[str] = ..., custodian: _Optional[str] = ..., source: _Optional[str] = ..., date: _Optional[str] = ..., result: _Optional[str] = ..., books: _Optional[str] = ..., held: _Optional[str] = ..., difference: _Optional[str] = ..., unexplained: _Optional[str] = ..., in_flight: _Optional[_Iterable[_Union[PaymentInFlight, _Mapping]]] = ..., in_flight_count: _Optional[int] = ..., note: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class ReconcileCustodyRequest(_message.Message):
+    __slots__ = ("asset", "statement")
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    STATEMENT_FIELD_NUMBER: _ClassVar[int]
+    asset: str
+    statement: _containers.RepeatedCompositeFieldContainer[StatedBalance]
+    def __init__(self, asset: _Optional[str] = ..., statement: _Optional[_Iterable[_Union[StatedBalance, _Mapping]]] = ...) -> None: ...
+
+class ReconcileCustodyResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[Reconciliation]
+    def __init__(self, results: _Optional[_Iterable[_Union[Reconciliation, _Mapping]]] = ...) -> None: ...
+
+class ListReconciliationsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListReconciliationsResponse(_message.Message):
+    __slots__ = ("results",)
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[Reconciliation]
+    def __init__(self, results: _Optional[_Iterable[_Union[Reconciliation, _Mapping]]] = ...) -> None: ...

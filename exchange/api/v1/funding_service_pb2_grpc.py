@@ -105,6 +105,26 @@ class FundingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.FromString,
                 _registered_method=True)
+        self.ReconcileCustody = channel.unary_unary(
+                '/exchange.api.v1.FundingService/ReconcileCustody',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyResponse.FromString,
+                _registered_method=True)
+        self.ListReconciliations = channel.unary_unary(
+                '/exchange.api.v1.FundingService/ListReconciliations',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsResponse.FromString,
+                _registered_method=True)
+        self.ListPayoutStops = channel.unary_unary(
+                '/exchange.api.v1.FundingService/ListPayoutStops',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsResponse.FromString,
+                _registered_method=True)
+        self.ReleasePayouts = channel.unary_unary(
+                '/exchange.api.v1.FundingService/ReleasePayouts',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsResponse.FromString,
+                _registered_method=True)
         self.ApplyCustodyReport = channel.unary_unary(
                 '/exchange.api.v1.FundingService/ApplyCustodyReport',
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ApplyCustodyReportRequest.SerializeToString,
@@ -234,6 +254,34 @@ class FundingServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ReconcileCustody(self, request, context):
+        """Compares the general ledger with the custodians' balances. Needs the clearing service.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListReconciliations(self, request, context):
+        """Lists the newest reconciliation of each asset, custodian and source.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListPayoutStops(self, request, context):
+        """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReleasePayouts(self, request, context):
+        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ApplyCustodyReport(self, request, context):
         """Applies a custodian's signed callback.
         """
@@ -341,6 +389,26 @@ def add_FundingServiceServicer_to_server(servicer, server):
                     servicer.SettlePayment,
                     request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.SerializeToString,
+            ),
+            'ReconcileCustody': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReconcileCustody,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyResponse.SerializeToString,
+            ),
+            'ListReconciliations': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListReconciliations,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsResponse.SerializeToString,
+            ),
+            'ListPayoutStops': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListPayoutStops,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsResponse.SerializeToString,
+            ),
+            'ReleasePayouts': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReleasePayouts,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsResponse.SerializeToString,
             ),
             'ApplyCustodyReport': grpc.unary_unary_rpc_method_handler(
                     servicer.ApplyCustodyReport,
@@ -747,6 +815,114 @@ class FundingService:
             '/exchange.api.v1.FundingService/SettlePayment',
             exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReconcileCustody(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/ReconcileCustody',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListReconciliations(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/ListReconciliations',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ListReconciliationsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListPayoutStops(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/ListPayoutStops',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ListPayoutStopsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReleasePayouts(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/ReleasePayouts',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.ReleasePayoutsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -61,6 +61,14 @@ class FundingServiceStub:
     """Approves or rejects a payment in review, or claims a withdrawal in order to pay it by hand."""
     SettlePayment: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.SettlePaymentRequest, _funding_service_pb2.SettlePaymentResponse]
     """Records what the bank or wallet did with a payment."""
+    ReconcileCustody: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ReconcileCustodyRequest, _funding_service_pb2.ReconcileCustodyResponse]
+    """Compares the general ledger with the custodians' balances. Needs the clearing service."""
+    ListReconciliations: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]
+    """Lists the newest reconciliation of each asset, custodian and source."""
+    ListPayoutStops: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListPayoutStopsRequest, _funding_service_pb2.ListPayoutStopsResponse]
+    """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+    ReleasePayouts: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ReleasePayoutsRequest, _funding_service_pb2.ReleasePayoutsResponse]
+    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
     ApplyCustodyReport: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ApplyCustodyReportRequest, _funding_service_pb2.ApplyCustodyReportResponse]
     """Applies a custodian's signed callback."""
     ErasePaymentDetails: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ErasePaymentDetailsRequest, _funding_service_pb2.ErasePaymentDetailsResponse]
@@ -105,6 +113,14 @@ class FundingServiceAsyncStub(FundingServiceStub):
     """Approves or rejects a payment in review, or claims a withdrawal in order to pay it by hand."""
     SettlePayment: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.SettlePaymentRequest, _funding_service_pb2.SettlePaymentResponse]  # type: ignore[assignment]
     """Records what the bank or wallet did with a payment."""
+    ReconcileCustody: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ReconcileCustodyRequest, _funding_service_pb2.ReconcileCustodyResponse]  # type: ignore[assignment]
+    """Compares the general ledger with the custodians' balances. Needs the clearing service."""
+    ListReconciliations: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]  # type: ignore[assignment]
+    """Lists the newest reconciliation of each asset, custodian and source."""
+    ListPayoutStops: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListPayoutStopsRequest, _funding_service_pb2.ListPayoutStopsResponse]  # type: ignore[assignment]
+    """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+    ReleasePayouts: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ReleasePayoutsRequest, _funding_service_pb2.ReleasePayoutsResponse]  # type: ignore[assignment]
+    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
     ApplyCustodyReport: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ApplyCustodyReportRequest, _funding_service_pb2.ApplyCustodyReportResponse]  # type: ignore[assignment]
     """Applies a custodian's signed callback."""
     ErasePaymentDetails: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ErasePaymentDetailsRequest, _funding_service_pb2.ErasePaymentDetailsResponse]  # type: ignore[assignment]
@@ -230,6 +246,38 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.SettlePaymentResponse, _abc.Awaitable[_funding_service_pb2.SettlePaymentResponse]]:
         """Records what the bank or wallet did with a payment."""
+
+    @_abc_1.abstractmethod
+    def ReconcileCustody(
+        self,
+        request: _funding_service_pb2.ReconcileCustodyRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.ReconcileCustodyResponse, _abc.Awaitable[_funding_service_pb2.ReconcileCustodyResponse]]:
+        """Compares the general ledger with the custodians' balances. Needs the clearing service."""
+
+    @_abc_1.abstractmethod
+    def ListReconciliations(
+        self,
+        request: _funding_service_pb2.ListReconciliationsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.ListReconciliationsResponse, _abc.Awaitable[_funding_service_pb2.ListReconciliationsResponse]]:
+        """Lists the newest reconciliation of each asset, custodian and source."""
+
+    @_abc_1.abstractmethod
+    def ListPayoutStops(
+        self,
+        request: _funding_service_pb2.ListPayoutStopsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.ListPayoutStopsResponse, _abc.Awaitable[_funding_service_pb2.ListPayoutStopsResponse]]:
+        """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+
+    @_abc_1.abstractmethod
+    def ReleasePayouts(
+        self,
+        request: _funding_service_pb2.ReleasePayoutsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.ReleasePayoutsResponse, _abc.Awaitable[_funding_service_pb2.ReleasePayoutsResponse]]:
+        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
 
     @_abc_1.abstractmethod
     def ApplyCustodyReport(

@@ -143,7 +143,11 @@ CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)
 OWN_ACCOUNTS = _add("clearing.own_account", "clearing", OPAQUE)
 """By account id: the account holds the venue's own money, not a customer's."""
 POSTINGS = _add("funding.posting", "funding", SKIPPED)
-"""The newest list of PaymentPostings. The general ledger reads each write from the log."""
+"""The newest list of PaymentPostings. The general ledger and funding read each write in the log."""
+ACCOUNT_STOPS = _add("funding.account_stop", "funding", OPAQUE)
+"""Under `MEMBER/ACCOUNT` of a main account: the reversed deposit that stops its withdrawals."""
+SHORTFALLS = _add("funding.shortfall", "funding", CLOSED)
+"""Under `ASSET/CUSTODIAN/SOURCE`. If unreadable, the asset's automatic payouts stay stopped."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
+from exchange.model.store.namespaces import OWN_ACCOUNTS
 from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_amount, cash_text
@@ -74,6 +75,18 @@ def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
         raise refused(f"account {name} cannot withdraw until the venue releases its kill switch")
     if ctx.directory.is_killed(KillScope.MARKET, 0):
         raise refused("nobody can withdraw until the venue releases the market's kill switch")
+
+
+def is_the_venues(ctx: Context[Any], account_id: int) -> bool:
+    """Whether an account is declared the venue's own, or is a perpetual's insurance fund."""
+    terms = (
+        shard.directory.perpetual(one.instrument_id)
+        for shard in ctx.shards
+        for one in shard.directory.instruments()
+    )
+    return bool(ctx.records.version(OWN_ACCOUNTS, str(account_id))) or any(
+        one and one.insurance_account_id == account_id for one in terms
+    )
 
 
 async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:

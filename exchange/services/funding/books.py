@@ -24,7 +24,7 @@ from msgspec.structs import replace
 from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.model.money.payments import REFUND, WITHDRAWAL
+from exchange.model.money.payments import REFUND, REVERSAL, WITHDRAWAL
 from exchange.model.store.namespaces import MARKS, POSTINGS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.rpc.translate.money import cash_text
@@ -32,6 +32,7 @@ from exchange.services.funding.config import Config
 from exchange.services.funding.payment import (
     FAILED,
     PENDING,
+    REVERSED,
     SENDING,
     UNDONE,
     UNKNOWN,
@@ -42,6 +43,7 @@ from exchange.services.funding.payment import (
 )
 from exchange.services.funding.replay import ENTRIES, KINDS, forget_lost, steps_of, store_steps
 from exchange.services.funding.schema import MIGRATIONS, PAYMENTS, TABLES
+from exchange.services.funding.stops import stop_account
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.link.cluster_link import PRIMARY
 from exchange.services.runtime.link.consumer import STEP_EVENTS
@@ -182,7 +184,7 @@ class Books:
         try:
             return await self.get(payment.id)
         except ClientError:
-            if changed.state not in {PENDING, *UNDONE}:
+            if changed.state == REVERSED or changed.state not in {PENDING, *UNDONE}:
                 raise
             # It is stored, and `keep_booking` books it or raises an alarm. After an error, the
             # customer would ask for a second withdrawal.
@@ -222,6 +224,9 @@ class Books:
     async def _book(self, payment: Payment) -> None:
         amount = payment.unbooked
         what = REFUND if payment.kind == WITHDRAWAL and amount > 0 else payment.kind
+        if payment.kind != WITHDRAWAL and amount < 0:
+            what = REVERSAL
+            await stop_account(self.ctx, payment)  # again, since a fork may have lost the stop
         request = BookPaymentRequest(
             request_id=f"{payment.id}-{payment.bookings}",
             leg=TransferLeg(

@@ -24,13 +24,16 @@ from exchange.services.funding.payment import (
     OPEN,
     PENDING,
     RECOVERED,
+    REJECTED,
+    REVERSED,
     REVIEW,
     UNKNOWN,
     Payment,
     payment_id,
 )
 from exchange.services.funding.payouts import Payouts
-from exchange.services.funding.terms import line, terms_of
+from exchange.services.funding.reversals import reverse
+from exchange.services.funding.terms import Terms, line, terms_of
 
 
 async def apply_callback(payouts: Payouts, request: pb.ApplyCustodyReportRequest) -> Payment:
@@ -64,26 +67,41 @@ async def _deposit(books: Books, name: str, report: DepositReport) -> Payment:
             f"its reference was reported as {terms.text(one.amount)} for {one.owner}"
         )
     if (report.status, one.state) == (FAILED, COMPLETED):
-        await books.ctx.notice(f"{name} reports that the credited deposit {one.id} has failed")
-        raise one.conflict("it is credited; staff can take it back with `exctl cash adjust`")
-    if (report.status, one.state) == (COMPLETED, FAILED):
-        raise one.conflict("if the money has arrived after all, report it under a new reference")
+        return await reverse(books, one, note=report.reason)
+    if report.status == FAILED and (
+        one.state == REJECTED or (one.state == REVIEW and one.undone_as)
+    ):
+        return await books.change(one, state=one.undone_as or FAILED, note=report.reason)
+    is_final = report.status == COMPLETED and report.confirmations >= terms.confirmations
+    if is_final and one.state in {FAILED, REVERSED}:  # mined again, or an overtaken callback
+        note = "reported again after it had failed; the venue checks that it has arrived"
+        return await books.change(
+            one,
+            state=REVIEW,
+            undone_as=one.state,
+            note=note,
+            confirmations=report.confirmations,
+            reference=reference,
+        )
     if one.state not in OPEN:
-        return one
+        return one if one.reference else await books.change(one, reference=reference)
     count, state, note = max(one.confirmations, report.confirmations), one.state, one.note
     if report.status == FAILED:
         state, note = FAILED, report.reason
     elif (report.status, state) == (COMPLETED, PENDING) and count >= terms.confirmations:
-        note = ""
-        if terms.deposits_paused:
-            note = f"deposits of {one.asset} are paused"
-        elif one.amount < terms.deposit_min:
-            note = f"below the minimum, {terms.text(terms.deposit_min)}"
+        note = _why_review(one, terms)
         state = REVIEW if note else COMPLETED
     fee = min(terms.deposit_fee, one.amount)
     return await books.change(
         one, state=state, note=note, fee=fee, confirmations=count, reference=reference
     )
+
+
+def _why_review(one: Payment, terms: Terms) -> str:
+    if terms.deposits_paused:
+        return f"deposits of {one.asset} are paused"
+    is_small = one.amount < terms.deposit_min
+    return f"below the minimum, {terms.text(terms.deposit_min)}" if is_small else ""
 
 
 async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> Payment:

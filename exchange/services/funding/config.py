@@ -35,6 +35,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         poll_s: how often a custodian is asked about an unfinished withdrawal.
         proof_hours: publish a proof of liabilities this often; 0 = only on request.
         proofs_kept: customers can check their balances in this many of the newest proofs.
+        reconcile: compare the ledger with each custodian's balance on a schedule.
+        reconcile_s: how often.
     """
 
     database: str = ""
@@ -43,6 +45,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     proof_hours: Annotated[int, msgspec.Meta(ge=0, le=8760)] = 0
     proofs_kept: Positive = 12
     custodians: tuple[CustodianConfig, ...] = ()
+    reconcile: bool = False
+    reconcile_s: Annotated[float, msgspec.Meta(ge=0.05, le=604_800)] = 300.0
 
     def __post_init__(self) -> None:
         taken = {MANUAL, SANDBOX}

@@ -16,11 +16,13 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.model.store.namespaces import SESSIONS
 from exchange.model.units import DAY_NS
+from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound
 from exchange.services.funding.accounts import (
     bring_home,
+    is_the_venues,
     owner_of,
     refused,
     require_no_kill_switch,
@@ -45,6 +47,7 @@ from exchange.services.funding.payment import (
 )
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
+from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import Terms, line, terms_of
 from exchange.services.runtime import Principal
 from exchange.services.runtime.lookups import timestamp
@@ -133,6 +136,10 @@ class CustomerDesk:
             current = terms_of(self._ctx.records, new.asset)
             is_small = await self._admit(new, current) <= current.auto_limit
             is_approved = is_small and is_verified and self._is_own(new.account_id, caller)
+            if is_the_venues(self._ctx, new.account_id) or (
+                new.custodian == MANUAL and is_short(self._ctx.records, new.asset)
+            ):
+                is_approved = False
             return await books.change(new, is_approved=is_approved)
 
         return pb.CreateWithdrawalResponse(
@@ -240,6 +247,7 @@ class CustomerDesk:
         require_open(self._ctx, owner)
         if kind != DEPOSIT:
             require_no_kill_switch(self._ctx, owner)
+            require_no_stop(self._ctx.records, *owner.split("/", 1))
         if terms.deposits_paused if kind == DEPOSIT else terms.withdrawals_paused:
             raise refused(f"{kind}s of {terms.asset} are paused")
         if terms.custodian not in {MANUAL, *self._payouts.custodians}:

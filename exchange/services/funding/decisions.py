@@ -8,6 +8,7 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT
 from exchange.model.notation.spelling import one_of
+from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.permissions import denied
 from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
 from exchange.services.funding.config import MANUAL
@@ -18,6 +19,7 @@ from exchange.services.funding.payment import (
     FAILED,
     PENDING,
     REJECTED,
+    REVERSED,
     REVIEW,
     SENDING,
     UNKNOWN,
@@ -25,6 +27,7 @@ from exchange.services.funding.payment import (
     digest,
 )
 from exchange.services.funding.payouts import Payouts
+from exchange.services.funding.reversals import reverse
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.funding.terms import line, terms_of
 
@@ -48,7 +51,7 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
         await ctx.home.sync()
         return await change(account_id=named_owner(ctx, one.owner).account_id)
     if decision == "reject" and one.state in {REVIEW, APPROVED}:
-        return await change(state=REJECTED, note=note)
+        return await change(state=one.undone_as or REJECTED, note=note)
     if one.state != REVIEW:
         raise one.conflict("it is not in review")
     if one.kind == DEPOSIT:
@@ -58,6 +61,7 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
     await ctx.home.sync()
     try:
         require_open(ctx, one.owner)
+        require_no_stop(ctx.records, one.member, one.account)
     except ClientFault as hold:
         why = f"{one.id} cannot be approved: {hold.message}; resolve that first, or reject it"
         raise ClientFault(hold.reason, why) from None
@@ -67,9 +71,13 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
 
 def checked_outcome(request: pb.SettlePaymentRequest) -> tuple[str, str, str]:
     """The outcome, reference and note of a request. Raises ClientFault."""
-    outcome = one_of(request.outcome, (COMPLETED, FAILED, UNSENT), "outcome")
+    outcome = one_of(request.outcome, (COMPLETED, FAILED, UNSENT, REVERSED), "outcome")
     reference = line(request.reference, "reference", required=outcome == COMPLETED)
-    return outcome, reference, line(request.note, "note", required=outcome == FAILED)
+    if outcome == REVERSED and request.amount:
+        raise invalid("amount", "a deposit is reversed in full; leave it out")
+    if outcome == REVERSED and request.id.startswith("W"):
+        raise invalid("outcome", "only a deposit is reversed; enter returned money as a deposit")
+    return outcome, reference, line(request.note, "note", required=outcome in {FAILED, REVERSED})
 
 
 async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) -> Payment:
@@ -106,8 +114,17 @@ async def _settle_deposit(
 ) -> Payment:
     books, (outcome, reference, note) = payouts.books, checked_outcome(request)
     if outcome == UNSENT:
-        raise invalid("outcome", "a deposit is completed or failed")
-    if one.state != PENDING or one.custodian in payouts.custodians:
+        raise invalid("outcome", "a deposit is completed, failed or reversed")
+    if outcome == REVERSED:
+        if one.state != COMPLETED:
+            raise one.conflict("only a credited deposit can be reversed")
+        return await reverse(books, one, note=note, **step)
+    is_automatic = one.custodian in payouts.custodians
+    if (one.state, outcome) == (REVERSED, COMPLETED):
+        if is_automatic and request.amount:
+            raise invalid("amount", f"{one.custodian} has reported it; leave it out")
+        reference = one.reference if is_automatic and one.reference else reference
+    elif one.state != PENDING or is_automatic:
         raise one.conflict(f"staff settle only pending deposits of the {MANUAL} custodian")
     if outcome == FAILED:
         return await books.change(one, state=FAILED, note=note, **step)

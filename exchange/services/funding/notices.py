@@ -9,11 +9,14 @@ from exchange.client import ClientError
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.books import Books
-from exchange.services.funding.payment import OPEN, Payment, from_row
+from exchange.services.funding.payment import OPEN, REVERSED, Payment, from_row
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 
 SCAN_S, RETRY_S = 1.0, 15.0
 BATCH = 100
+REVERSAL_TEXT = (
+    "The credit was taken back. Cover any debt, then ask the exchange to allow withdrawals."
+)
 WARNING = "If that was not you, change your password and contact the exchange at once."
 
 
@@ -64,8 +67,11 @@ def _notice(one: Payment) -> SendNoticeRequest:
         "Note": one.note,
     }
     lines = [f"{label}: {value}" for label, value in details.items() if value]
+    if one.state == REVERSED:
+        lines += ["", REVERSAL_TEXT]
+    again = f"/{one.bookings}" if one.kind != WITHDRAWAL and one.bookings > 1 else ""
     return SendNoticeRequest(
-        id=f"{one.id}/{step.replace(' ', '-')}",
+        id=f"{one.id}/{step.replace(' ', '-')}{again}",
         member=one.member,
         account=one.account,
         topic="security" if is_request else "funding",

@@ -1,6 +1,6 @@
 """A deposit or withdrawal, its states, and its row in the store.
 
-    deposit:     pending -> (review ->) completed
+    deposit:     pending -> (review ->) completed (-> reversed)
     withdrawal:  pending -> (review ->) approved -> sending -> completed
 
 Either can end as failed, rejected or canceled instead. A withdrawal is `unknown` if a restore may
@@ -27,7 +27,8 @@ from exchange.services.runtime.lookups import timestamp
 PENDING, REVIEW, APPROVED, SENDING, UNKNOWN = "pending", "review", "approved", "sending", "unknown"
 COMPLETED, FAILED, REJECTED, CANCELED = "completed", "failed", "rejected", "canceled"
 OPEN = (PENDING, REVIEW, APPROVED, SENDING, UNKNOWN)
-UNDONE = (FAILED, REJECTED, CANCELED)
+REVERSED = "reversed"
+UNDONE = (FAILED, REJECTED, CANCELED, REVERSED)
 _AMOUNTS = ("amount", "fee", "booked")
 RECOVERED = "recovered from the log"
 
@@ -162,7 +163,7 @@ class Payment(msgspec.Struct, frozen=True):
             "amount": cash_text(self.amount),
             "fee": cash_text(self.fee),
             "net_amount": cash_text(self.net),
-            "state": PENDING if self.kind == DEPOSIT and self.unbooked else self.state,
+            "state": PENDING if self.kind == DEPOSIT and self.unbooked > 0 else self.state,
             "handler": self.handler if for_staff else "",
             "create_time": timestamp(self.created_ns),
             "update_time": timestamp(self.updated_ns),

@@ -17,7 +17,8 @@ from msgspec.structs import replace
 from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import MARKS
+from exchange.model.store.namespaces import ACCOUNT_STOPS, MARKS
+from exchange.rpc.access.account_stops import require_no_stop
 from exchange.services.funding.accounts import (
     refused,
     require_no_kill_switch,
@@ -40,6 +41,7 @@ from exchange.services.funding.payment import (
     save,
 )
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
+from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
@@ -106,7 +108,10 @@ class Payouts:
         await self.pause.enforce()
         require_open(self._ctx, payment.owner)
         require_no_kill_switch(self._ctx, payment.owner)
-        if terms_of(self._ctx.records, payment.asset).withdrawals_paused:
+        records = self._ctx.records
+        require_no_stop(records, payment.member, payment.account)
+        is_held = payment.custodian in self.custodians and is_short(records, payment.asset)
+        if is_held or terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         sending = await self.books.change(payment, state=SENDING, note="", **changes)
@@ -144,7 +149,7 @@ class Payouts:
 
     async def keep_sending(self, name: str) -> None:
         """Work on one custodian's withdrawals until cancelled."""
-        asked_at: dict[tuple[str, int], float] = {}
+        asked_at: dict[tuple[str, int, bool], float] = {}
         problems: dict[str, str] = {}
         is_due, poll_s = PAYMENTS.c.state.in_([APPROVED, SENDING, UNKNOWN]), self._ctx.config.poll_s
         while True:
@@ -152,8 +157,9 @@ class Payouts:
             asked_at = {key: at for key, at in asked_at.items() if at > time.monotonic() - poll_s}
             problems = {one.id: problems[one.id] for one in due if one.id in problems}
             for one in due:
-                if (one.id, one.updated_ns) not in asked_at:
-                    asked_at[one.id, one.updated_ns] = time.monotonic()
+                is_held = self._is_stopped(one) or is_short(self._ctx.records, one.asset)
+                if (one.id, one.updated_ns, is_held) not in asked_at:
+                    asked_at[one.id, one.updated_ns, is_held] = time.monotonic()
                     try:
                         await self._advance(one.id)
                         problems.pop(one.id, None)
@@ -165,13 +171,16 @@ class Payouts:
     async def _advance(self, key: str) -> None:
         one = await self.books.exclusively(partial(self._release, key))
         if one.state in {SENDING, UNKNOWN}:
-            is_open = self.pause.is_open(one.asset)
+            is_open = self.pause.is_open(one.asset) and not is_short(self._ctx.records, one.asset)
             verb: Verb = "send" if one.state == SENDING and is_open else "status"
             ask = self.custodians[one.custodian].withdrawal
-            outcome = await ask(verb, one)
+            outcome = await ask("cancel" if self._is_stopped(one) else verb, one)
             if outcome.status == "absent" and not one.address:  # its `send` may be on the way
                 outcome = replace(await ask("cancel", one), reason=ADDRESS_LOST)
             await self.books.exclusively(partial(self.apply, outcome))
+
+    def _is_stopped(self, one: Payment) -> bool:
+        return bool(self._ctx.records.version(ACCOUNT_STOPS, one.owner))
 
     async def _release(self, key: str) -> Payment:
         one = await self.books.get(key)

@@ -38,7 +38,7 @@ PAYMENTS = sa.Table(
     sa.Column("is_unbooked", sa.Boolean, index=True),
     sa.Column("is_unnoticed", sa.Boolean, index=True),
     sa.Column("created_ns", sa.BigInteger),
-    sa.Column("updated_ns", sa.BigInteger),
+    sa.Column("updated_ns", sa.BigInteger, index=True),
     sa.Column("reference_key", sa.Text, index=True),
     sa.Column("undone_as", sa.Text),
     sa.Column("posted", sa.Text),
@@ -68,6 +68,14 @@ ADDRESSES = sa.Table(
     sa.Column("is_unnoticed", sa.Boolean, index=True),
 )
 """The allow-lists."""
+
+RECONCILIATIONS = sa.Table(
+    "funding_reconciliations",
+    TABLES,
+    sa.Column("key", sa.Text, primary_key=True),
+    sa.Column("result", sa.LargeBinary),
+)
+"""The newest Reconciliation message under ASSET/CUSTODIAN/SOURCE."""
 
 KEYS = sa.Table(
     "funding_keys",
@@ -202,6 +210,12 @@ def _v3(op: Operations) -> None:
         sa.Column("is_unposted", sa.Boolean, server_default=sa.true(), index=True),
     ):
         op.add_column("funding_payments", column)
+    op.create_index("ix_funding_payments_updated_ns", "funding_payments", ["updated_ns"])
+    op.create_table(
+        "funding_reconciliations",
+        sa.Column("key", sa.Text, primary_key=True),
+        sa.Column("result", sa.LargeBinary),
+    )
 
 
 MIGRATIONS = [_v1, _v2, _v3]

@@ -29,6 +29,7 @@ async def run(ctx: Context[Config]) -> None:
     payouts.pause.report()
     servicer = Servicer(payouts, publisher)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
+    servicer.reconciler.report()
     ctx.ready()
     await books.in_use.wait()
     ctx.spawn(payouts.pause.keep_watching())
@@ -36,6 +37,7 @@ async def run(ctx: Context[Config]) -> None:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:
         ctx.spawn(publisher.keep_publishing())
+    ctx.spawn(servicer.reconciler.keep_reconciling())
     ctx.spawn(send_notices(books))
     await books.keep_booking()
 
@@ -56,6 +58,7 @@ SERVICE = Service(
     summary="Deposits, withdrawals and the proof of liabilities",
     default=True,
     spans=True,
+    rereads_config=True,
     extra="web,sql",
     needs=("aiohttp", "alembic", "sqlalchemy"),
     review=review,

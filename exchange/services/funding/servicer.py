@@ -16,14 +16,15 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
-from exchange.services.funding import decisions
+from exchange.services.funding import decisions, stops
 from exchange.services.funding.accounts import member_of, owner_of, refused
 from exchange.services.funding.callbacks import apply_callback
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.customer_desk import CustomerDesk
 from exchange.services.funding.liabilities.publisher import Publisher
-from exchange.services.funding.payment import COMPLETED, FAILED, OPEN, UNDONE, from_row
+from exchange.services.funding.payment import COMPLETED, FAILED, OPEN, REVERSED, UNDONE, from_row
 from exchange.services.funding.payouts import Payouts
+from exchange.services.funding.reconciliation.reconciler import Reconciler
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.terms import ASSETS_MAX, Terms, checked_terms, line, terms_of
 from exchange.services.runtime import lookups
@@ -37,6 +38,7 @@ class Servicer(CustomerDesk):
     def __init__(self, payouts: Payouts, publisher: Publisher) -> None:
         super().__init__(payouts)
         self._publisher, self._custodians = publisher, [MANUAL, *payouts.custodians]
+        self.reconciler = Reconciler(payouts.books, payouts.custodians)
 
     async def SetFundingAsset(
         self, request: pb.SetFundingAssetRequest, call: Call
@@ -90,6 +92,42 @@ class Servicer(CustomerDesk):
             payment=self._done(await self._books.exclusively(work), call)
         )
 
+    async def ReconcileCustody(self, request: Any, call: Call) -> pb.ReconcileCustodyResponse:
+        """Compare the ledger with a statement, or with the custodians' answers."""
+        if not request.statement:
+            results = await self.reconciler.ask(request.asset, by_staff=True)
+        elif request.asset:
+            raise invalid("asset", "a statement names its own assets; leave it out")
+        else:
+            results = await self.reconciler.check(request.statement)
+        for row in results:
+            detail = f"{row.asset} at {row.custodian}, by {row.source}: {row.result} {row.held}"
+            self._ctx.audit("action", call.principal, "reconcile", detail)
+        return pb.ReconcileCustodyResponse(results=results)
+
+    async def ListReconciliations(self, request: Any, call: Call) -> pb.ListReconciliationsResponse:
+        """The newest results."""
+        return pb.ListReconciliationsResponse(results=await self.reconciler.results())
+
+    async def ListPayoutStops(self, request: Any, call: Call) -> pb.ListPayoutStopsResponse:
+        """A page of stops, newest first."""
+        await self._ctx.home.sync()
+        size, before = lookups.page(request)
+        found = [
+            x for x in stops.all_stops(self._ctx.records) if before is None or x.version < before
+        ]
+        found.sort(key=lambda stop: -stop.version)
+        token = str(found[size - 1].version) if found[size:] else ""
+        return pb.ListPayoutStopsResponse(stops=found[:size], next_page_token=token)
+
+    async def ReleasePayouts(self, request: Any, call: Call) -> pb.ReleasePayoutsResponse:
+        """Lift stops. A retry finds none left."""
+        lifted = await self._books.exclusively(partial(stops.release, self._ctx, request))
+        self.reconciler.report()
+        for stop in lifted:
+            self._ctx.audit("action", call.principal, "release", f"{stop.target}: {stop.reason}")
+        return pb.ReleasePayoutsResponse(released=lifted)
+
     async def ApplyCustodyReport(self, request: Any, call: Call) -> pb.ApplyCustodyReportResponse:
         """Verify and apply a callback."""
         payment = self._done(await apply_callback(self._payouts, request), call)
@@ -140,6 +178,11 @@ class Servicer(CustomerDesk):
             new = checked_terms(request.terms, self._custodians)
             old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
             return f"Change the payment terms of {new.asset}: {new.changes(old)}." if old else ""
+        if isinstance(request, pb.ReleasePayoutsRequest):
+            if not (found := stops.to_release(self._ctx.records, request)):
+                raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
+            reasons = " and ".join(stop.reason for stop in found)
+            return f"Resume the payouts of {found[0].target}, although {reasons}."
         outcome, reference, note = decisions.checked_outcome(request)
         one = await self._books.exclusively(partial(self._books.get, request.id))
         terms = terms_of(self._ctx.records, one.asset)
@@ -148,6 +191,8 @@ class Servicer(CustomerDesk):
         if outcome == COMPLETED:
             verb = "Credit" if one.kind == DEPOSIT else "Mark as paid"
             return f"{verb} {what}, reference {reference}."
+        if outcome == REVERSED:
+            return f"Reverse {what}, which may overdraw the account. Reason: {note}"
         if outcome == FAILED:
             return f"{'Drop' if one.kind == DEPOSIT else 'Refund'} {what}. Reason: {note}"
         return f"Return {what} to review, as not paid."

@@ -18,6 +18,7 @@ from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.older_rules.new_sub_accounts import inherit_controls, inherit_limits
+from exchange.rpc.access.account_stops import require_no_stop, stop_key
 from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
@@ -118,6 +119,9 @@ class AccountServicer:
         if not (units := cash_bound(request.amount, "amount")):
             raise invalid("amount", "must be above 0")
         self._require_unblocked(who.member, source)
+        records = self._ctx.records
+        if stop_key(records, who.member, source) != stop_key(records, who.member, target):
+            require_no_stop(records, who.member, source)
         legs = [
             TransferLeg(member=who.member, account=name, asset=asset, amount=cash_text(amount))
             for name, amount in ((source, -units), (target, units))

@@ -15,7 +15,7 @@ from exchange.client.away_fill import AwayFill, bookings
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.margin import LiquidationOrdered
-from exchange.model.money.payments import FUNDING_OPERATOR, REFUND
+from exchange.model.money.payments import FUNDING_OPERATOR, REFUND, REVERSAL
 from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk_event import CashAdjusted, MarginCall
 from exchange.model.store.record_store import RecordChanged
@@ -109,11 +109,11 @@ def _record(
                 continue
             own = {"account_id": event.account_id, "asset": asset}
             claim(db, directory, event.account_id)
-            if event.operator == FUNDING_OPERATOR and event.reason.startswith(REFUND):
-                debit = sa.select(sa.func.max(TRANSFERS.c.id)).filter_by(
+            if event.operator == FUNDING_OPERATOR and event.reason.startswith((REFUND, REVERSAL)):
+                undone = sa.select(sa.func.max(TRANSFERS.c.id)).filter_by(
                     amount=cash_text(-event.amount), **own
                 )
-                db.execute(TRANSFERS.delete().filter_by(id=db.scalar(debit)))  # it never left
+                db.execute(TRANSFERS.delete().filter_by(id=db.scalar(undone)))
                 continue
             amount = cash_text(event.amount)
             db.execute(TRANSFERS.insert().values(ts_ns=now, amount=amount, shard=shard, **own))

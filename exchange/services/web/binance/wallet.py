@@ -29,6 +29,7 @@ DEPOSIT_STATUS = {
     "failed": 2,
     "rejected": 2,
     "canceled": 2,
+    "reversed": 2,
 }
 WITHDRAWAL_STATUS = {
     "canceled": 1,

@@ -7,6 +7,7 @@ import hmac
 import json
 import time
 from contextlib import asynccontextmanager
+from decimal import Decimal
 
 from aiohttp import web
 from aiohttp.test_utils import TestServer
@@ -48,6 +49,7 @@ class Wallet:
         self.orders, self.states, self.sends = {}, {}, 0
         self.first_status, self.is_mute = "completed", False
         self.calls, self.is_down = 0, False
+        self.received, self.costs = None, "0"
 
     async def handle(self, request):
         body, headers = await request.read(), request.headers
@@ -59,6 +61,8 @@ class Wallet:
         order = json.loads(body)
         if order["type"] == "address.get":
             return web.json_response({"address": f"bc1-{order['account']}"})
+        if order["type"] == "balance.get":
+            return self.balance()
         key = order["id"]
         if order["type"] == "withdrawal.send":
             self.sends += 1
@@ -70,6 +74,12 @@ class Wallet:
             self.states[key] = "failed"
         answer = {"id": key, "status": self.states.get(key, "absent"), "reference": f"tx-{key}"}
         return web.json_response(answer, status=500 if self.is_mute else 200)
+
+    def balance(self):
+        if self.received is None:
+            return web.Response(status=500)  # as a wallet from before this instruction may
+        held = self.received - sum(map(Decimal, self.paid())) - Decimal(self.costs)
+        return web.json_response({"balance": str(held), "costs": self.costs})
 
     def paid(self):
         return [x["amount"] for key, x in self.orders.items() if self.states[key] == "completed"]

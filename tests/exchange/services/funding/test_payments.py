@@ -49,7 +49,7 @@ async def test_only_a_genuine_confirmed_report_credits_and_only_once(d):
 
     await asyncio.gather(*(d.report(good) for _ in range(5)), d.review(small.id, "approve"))
     assert (await d.report(good | {"status": "pending"})).state == "completed"
-    for other in ({"amount": "6"}, {"account": "bob/bob"}, {"status": "failed"}):
+    for other in ({"amount": "6"}, {"account": "bob/bob"}):
         assert await refusal(d.report(good | other)) == "CONFLICT"
     assert await d.cash() == "5.09"
 
@@ -260,3 +260,10 @@ async def test_a_kill_switch_stops_withdrawals_but_not_deposits(d, target):
     await d.staff("ReleaseKillSwitch", **switch)
     await d.review(waiting, "claim")
     assert await d.booked("USD") == "190"
+
+
+async def test_the_venues_own_money_always_needs_a_review(d):
+    await d.report(incoming("a", "10"))
+    (row,) = await d.v.context("funding").stores[0].rows(PAYMENTS.select())
+    await d.admin.put_record("clearing.own_account", str(row.account_id), b"")
+    await d.reaches(await d.withdraw("1"), "review")

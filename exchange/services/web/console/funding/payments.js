@@ -22,6 +22,7 @@ const STATES = {
   completed: ["Completed", "up"],
   failed: ["Failed", "down"],
   rejected: ["Rejected", "down"],
+  reversed: ["Reversed", "down"],
   canceled: ["Canceled", ""],
 };
 

@@ -1,5 +1,7 @@
 import { Liabilities } from "../funding/liabilities.js";
 import { action, amount, destination, figure, LIVE, Payments } from "../funding/payments.js";
+import { Reconciliation } from "../funding/reconciliation.js";
+import { Stops } from "../funding/stops.js";
 import { api, ask, Choice, format, html, Panel, Table, useApi, useState } from "../kit.js";
 
 const NOTE = { name: "note", label: "Reason, shown to the customer" };
@@ -111,6 +113,11 @@ function decisions(row, custodians = []) {
       isManual && step("Back to review", { outcome: "unsent" }, [], sure),
     ];
   }
+  if (kind === "deposit" && state === "completed") {
+    const effect = "This debits the account, may overdraw it, and stops its withdrawals.";
+    return step("Reverse", { outcome: "reversed" }, [NOTE], effect);
+  }
+  if (state === "reversed") return step("Credit again", { outcome: "completed" }, [REFERENCE]);
   const arrived = { ...decimal("amount", "Amount that arrived", "as announced"), half: false };
   return (
     kind === "deposit" &&
@@ -147,8 +154,10 @@ function Page({ me }) {
     run: (values, requestId) => api("POST", "/deposits", { ...values, requestId }),
   });
   return html`<div class="page">
+    <${Stops} mayAct=${mayAct} />
     <${Queue} kind="Withdrawals" actions=${actions} />
     <${Queue} kind="Deposits" actions=${actions} add=${mayAct && manual.length > 0 && add} />
+    <${Reconciliation} assets=${assets.data?.assets} mayAct=${mayAct} />
     <${Assets} ...${assets} mayAct=${mayAct} />
     <${Liabilities} mayPublish=${mayAct} />
   </div>`;

@@ -1,0 +1,1 @@
+"""Compares the general ledger with what each custodian holds."""

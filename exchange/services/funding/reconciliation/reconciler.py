@@ -1,0 +1,245 @@
+"""Runs reconciliations, keeps their newest results, and stops the payouts of a short asset.
+
+Payments go on meanwhile. Whatever changes between the two readings counts as in flight.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Sequence
+from functools import partial
+
+import msgspec
+import sqlalchemy as sa
+
+from exchange.api.v1 import funding_service_pb2 as pb
+from exchange.api.v1.accounting_service_pb2 import ListHouseAccountsRequest
+from exchange.client import ClientError, InvalidRequestError
+from exchange.errors import ClientFault, invalid
+from exchange.model.money.payments import COSTS, PaymentPosting
+from exchange.model.notation.spelling import one_of
+from exchange.model.store.namespaces import ASSETS, POSTINGS, SHORTFALLS
+from exchange.model.venue.findings import some_of
+from exchange.rpc.translate.money import cash_amount, cash_text
+from exchange.schedule.moments import field_date
+from exchange.services.funding.books import RETRY_S, Books
+from exchange.services.funding.config import MANUAL
+from exchange.services.funding.custody import Custodian, CustodyUnavailable
+from exchange.services.funding.reconciliation.in_flight import CUSTODY, flights_now, flights_on
+from exchange.services.funding.reconciliation.verdict import (
+    EXPLAINED,
+    MATCHED,
+    SHORTFALL,
+    SURPLUS,
+    UNAVAILABLE,
+    judge,
+)
+from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
+from exchange.services.funding.stops import Shortfall, asset_stops, shortfall
+from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
+from exchange.services.runtime.lookups import timestamp
+
+LIVE, STATEMENT = "custodian", "statement"
+SHOWN_MAX = 20
+SOON_S = 60.0
+"""Until the first run, and between runs while something is wrong."""
+
+
+class Reconciler:
+    """One run at a time."""
+
+    def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
+        self._books, self._ctx, self._custodians = books, books.ctx, custodians
+        self._running = asyncio.Lock()
+        self._costs: dict[str, int] = {}
+        self._silent: dict[str, str] = {}
+
+    async def results(self) -> list[pb.Reconciliation]:
+        """The newest of each asset, custodian and source."""
+        rows = await self._books.store.rows(RECONCILIATIONS.select().order_by("key"))
+        return [pb.Reconciliation.FromString(row.result) for row in rows]
+
+    async def ask(self, only: str = "", *, by_staff: bool) -> list[pb.Reconciliation]:
+        """Reconcile with the custodians' own answers, for one asset or all."""
+        only, found = only and terms_of(self._ctx.records, only).asset, []
+        for (asset, name), network in sorted((await self._holdings()).items()):
+            if only in {"", asset}:
+                found.append(row := pb.Reconciliation(asset=asset, custodian=name, source=LIVE))
+                async with self._running:
+                    await self._ask(row, network, by_staff=by_staff)
+        return found
+
+    async def check(self, statement: Sequence[pb.StatedBalance]) -> list[pb.Reconciliation]:
+        """Reconcile with a statement. No result is kept unless every row is valid."""
+        if len(statement) > ASSETS_MAX:
+            raise invalid(
+                "statement", f"has {len(statement)} rows; at most {ASSETS_MAX} are allowed"
+            )
+        holdings, found = await self._holdings(), dict[str, pb.Reconciliation]()
+        async with self._running:
+            since_ns = await self._begin()
+            for number, stated in enumerate(statement, 1):
+                try:
+                    row = self._stated(stated, holdings)
+                    if found.setdefault(_key(row), row) is not row:
+                        raise invalid("asset", f"{row.asset} is listed twice; give one total")
+                    if network := holdings.get((row.asset, row.custodian)):
+                        await self._balance(row, network)  # brings network fees up to date
+                    await self._compare(row, since_ns)
+                except (ClientFault, InvalidRequestError) as error:
+                    where = f"row {stated.row or number}"
+                    raise invalid("statement", f"{where}, {error.message}") from error
+            for row in found.values():
+                await self._keep(row, by_staff=True)
+        return list(found.values())
+
+    async def keep_reconciling(self) -> None:
+        """Follow the schedule until cancelled."""
+        ctx, last, is_well = self._ctx, time.monotonic(), False
+        while True:
+            self.report()
+            period_s = ctx.config.reconcile_s
+            if not is_well or "shortfall" in ctx.alarms:
+                period_s = min(period_s, SOON_S)
+            if not ctx.config.reconcile:
+                ctx.alarm("reconciliation", "")
+            elif time.monotonic() >= last + period_s:
+                try:
+                    await self.ask(by_staff=False)
+                    problem = next(iter(self._silent.values()), "")
+                except (ClientError, ClientFault) as error:
+                    problem = error.message
+                ctx.alarm("reconciliation", problem and f"custody is not reconciled: {problem}")
+                last, is_well = time.monotonic(), not problem
+            await asyncio.sleep(min(RETRY_S, period_s))
+
+    def report(self) -> None:
+        """Raise or clear the alarm."""
+        reasons = [stop.reason for stop in asset_stops(self._ctx.records)]
+        text = (
+            f"{some_of(reasons)}, so automatic payouts are stopped. Find the money or book the "
+            "loss with `exctl ledger move`, then repeat `exctl funding reconcile`. To pay anyway, "
+            "run `exctl funding release ASSET`"
+        )
+        self._ctx.alarm("shortfall", text if reasons else "")
+
+    async def _holdings(self) -> dict[tuple[str, str], str]:
+        """The network of each asset and custodian. A former custodian may still hold money."""
+        column, records = PAYMENTS.c, self._ctx.records
+        newest = sa.select(sa.func.max(column.number)).group_by(column.asset, column.custodian)
+        used = await self._books.where(column.number.in_(newest))
+        terms = [records.decoded_or(ASSETS, key, Terms, None) for key, _ in records.items(ASSETS)]
+        current = {(one.asset, one.custodian): one.network for one in terms if one}
+        return {(one.asset, one.custodian): one.network for one in used} | current
+
+    def _stated(
+        self, stated: pb.StatedBalance, holdings: dict[tuple[str, str], str]
+    ) -> pb.Reconciliation:
+        terms = terms_of(self._ctx.records, stated.asset)
+        names = sorted({MANUAL, *self._custodians, *(name for _, name in holdings)})
+        return pb.Reconciliation(
+            asset=terms.asset,
+            custodian=one_of(stated.custodian or terms.custodian, names, "custodian"),
+            source=STATEMENT,
+            date=stated.date and field_date(stated.date, "date").isoformat(),
+            held=cash_text(cash_amount(line(stated.balance, "balance", required=True), "balance")),
+        )
+
+    async def _begin(self) -> int:
+        """A time before which every change of a payment is in the log."""
+        await self._books.post_all()  # a backlog must not count as time in flight
+        since_ns = time.time_ns()
+        await self._books.post_all()
+        return since_ns
+
+    async def _ask(self, row: pb.Reconciliation, network: str, *, by_staff: bool) -> None:
+        since_ns = await self._begin()
+        self._silent.pop(_key(row), None)
+        if (held := await self._balance(row, network)) is not None:
+            row.held = cash_text(held)
+            await self._compare(row, since_ns)
+            await self._keep(row, by_staff=by_staff)
+            return
+        # A custodian that has never answered may be older than the instruction.
+        earlier = RECONCILIATIONS.select().filter_by(key=_key(row))
+        if row.note and await self._books.store.rows(earlier):
+            self._silent[_key(row)] = row.note
+        row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
+
+    async def _balance(self, row: pb.Reconciliation, network: str) -> int | None:
+        """Ask the custodian, and post its network fees. A failure becomes the row's note."""
+        custodian, key = self._custodians.get(row.custodian), f"{row.custodian}/{row.asset}"
+        try:
+            answer = await custodian.balance(row.asset, network) if custodian else None
+        except CustodyUnavailable as error:
+            row.note = error.message
+            return None
+        if answer and self._costs.get(key) != answer.costs:
+            self._costs.pop(key, None)
+            spent = -answer.costs
+            posting = PaymentPosting(key, COSTS, 0, row.asset, row.custodian, spent, fee=spent)
+            await self._ctx.home.client.put_record(POSTINGS, COSTS, msgspec.json.encode([posting]))
+            self._costs[key] = answer.costs
+        return answer.balance if answer else None
+
+    async def _compare(self, row: pb.Reconciliation, since_ns: int) -> None:
+        books, name = self._books, row.custodian
+        ledger = await self._ctx.client.call(
+            ListHouseAccountsRequest(asset=row.asset, date=row.date)
+        )
+        booked = sum(
+            cash_amount(x.amount, "books") for x in ledger.balances if x.name == CUSTODY + name
+        )
+        flights = []
+        if difference := cash_amount(row.held, "balance") - booked:
+            custodian = self._custodians.get(name) if row.source == LIVE else None
+            flights = await flights_now(books, name, row.asset, since_ns, custodian)
+            if row.date:
+                flights = await flights_on(books, name, row.asset, row.date, flights)
+        verdict = judge(difference, flights)
+        row.result, row.books, row.difference = (
+            verdict.result,
+            cash_text(booked),
+            cash_text(difference),
+        )
+        row.unexplained, row.in_flight_count = cash_text(verdict.unexplained), len(verdict.flights)
+        for one in verdict.flights[:SHOWN_MAX]:
+            row.in_flight.add(id=one.id, amount=cash_text(one.amount))
+        row.time.CopyFrom(timestamp(time.time_ns()))
+
+    async def _keep(self, row: pb.Reconciliation, *, by_staff: bool) -> None:
+        def save(db: sa.Connection) -> None:
+            db.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
+            db.execute(
+                RECONCILIATIONS.insert().values(key=_key(row), result=row.SerializeToString())
+            )
+
+        await self._books.exclusively(partial(self._stop_or_resume, row, by_staff=by_staff))
+        self.report()
+        await self._books.store.write(save)
+
+    async def _stop_or_resume(self, row: pb.Reconciliation, *, by_staff: bool) -> None:
+        ctx, key = self._ctx, _key(row)
+        await ctx.home.sync()
+        old = shortfall(ctx.records, key)
+        is_outdated = bool(old and row.date and row.date < old.date)
+        # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
+        is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and by_staff)
+        if row.result == SHORTFALL and not is_outdated:
+            amount = -cash_amount(row.unexplained, "unexplained")
+            new = Shortfall(amount, row.date or f"{row.time.ToDatetime():%Y-%m-%d}")
+            if old and amount <= old.amount:  # payments in flight may only make it look smaller
+                amount = old.amount if row.in_flight else amount
+                new = Shortfall(amount, row.date or old.date, old.is_accepted)
+            if new != old:
+                await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
+        elif old and is_covered and not is_outdated:
+            await ctx.home.client.delete_record(SHORTFALLS, key)
+            await ctx.home.sync()
+            lacked = f"{cash_text(old.amount)} {row.asset}"
+            await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
+
+
+def _key(row: pb.Reconciliation) -> str:
+    return f"{row.asset}/{row.custodian}/{row.source}"

@@ -1,0 +1,56 @@
+// The newest comparison of the ledger with each custodian.
+import { api, Badge, format, html, Panel, Table, toast, useApi } from "../kit.js";
+import { action, figure, LIVE, long, moment } from "./payments.js";
+
+const PATH = "/funding/reconciliations";
+const TONES = { matched: "up", explained: "up", unclear: "warn", surplus: "info", shortfall: "down" };
+
+function flights({ inFlight, inFlightCount }) {
+  const more = inFlightCount - inFlight.length;
+  const listed = inFlight.map(({ id, amount }) => `${format.number(amount)} (${id})`).join(", ");
+  return more ? `${listed} and ${more} more` : listed;
+}
+
+const COLUMNS = [
+  { title: "Asset", value: "asset" },
+  { title: "Custodian", value: "custodian" },
+  {
+    title: "Result",
+    value: ({ result }) => html`<${Badge} tone=${TONES[result]}>${format.words(result)}<//>`,
+  },
+  figure("In the books", "books"),
+  figure("Held", "held"),
+  figure("Unexplained", "unexplained"),
+  long("In flight", flights),
+  { title: "Source", value: ({ source, date }) => `${source} ${date}` },
+  { title: "Checked (UTC)", value: (row) => moment(row.time) },
+];
+
+export function Reconciliation({ assets = [], mayAct }) {
+  const { data, error, reload } = useApi(PATH, LIVE);
+  async function run(request) {
+    const { results } = await api("POST", PATH, request);
+    const missing = results.filter(({ result }) => result === "unavailable");
+    const names = missing.map(({ asset, custodian }) => `${asset} at ${custodian}`);
+    if (names.length) toast(`No balance was reported for ${names.join(", ")}.`, "warn");
+    reload();
+  }
+  const text = "A shortfall stops the automatic payouts of its asset.";
+  const actions = [
+    action("Ask custodians", { text, run: () => run({}) }),
+    action("Enter balance", {
+      text,
+      fields: [
+        { name: "asset", label: "Asset", options: assets.map((row) => row.asset), half: true },
+        { name: "balance", label: "Balance", type: "decimal", half: true },
+        { name: "date", label: "At the end of", placeholder: "YYYY-MM-DD", optional: true },
+      ],
+      run: (values) => run({ statement: [values] }),
+    }),
+  ];
+  return html`<${Panel} title="Reconciliation" wide error=${error}
+    actions=${mayAct && assets.length > 0 && actions}>
+    <${Table} cards label="Reconciliation" columns=${COLUMNS} rows=${data?.results}
+      empty="No custodian's balance has been checked yet." />
+  <//>`;
+}

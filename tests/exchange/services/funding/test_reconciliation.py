@@ -1,0 +1,169 @@
+"""The ledger against a wallet's balance and a bank's statement."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from decimal import Decimal
+
+import pytest
+
+from exchange.errors import OperatorFault
+from exchange.services.funding.reconciliation.statement import read_statement
+from exchange.services.funding.reconciliation.verdict import Flight, judge
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.funding.rig import ANN, funded, incoming
+from tests.waiting import eventually
+
+
+@pytest.mark.parametrize(
+    ("difference", "expected"),
+    [
+        (0, ("matched", "", 0)),
+        (-30, ("explained", "b", 0)),
+        (-40, ("explained", "ab", 0)),
+        (-5, ("explained", "ac", 0)),
+        (-11, ("unclear", "abc", 0)),
+        (-41, ("shortfall", "ab", -1)),
+        (7, ("surplus", "c", 2)),
+    ],
+)
+def test_verdicts(difference, expected):
+    result, used, rest = judge(difference, [Flight("a", -10), Flight("b", -30), Flight("c", 5)])
+    assert (result, "".join(one.id for one in used), rest) == expected
+
+
+def test_statements_as_spreadsheets_save_them(tmp_path):
+    file, head = tmp_path / "bank.csv", "Example Bank\r\nCurrency;Closing balance;As of\r\n"
+    file.write_text(f"{head}EUR;1.250,50;31.01.2027\r\n", encoding="utf-8-sig")
+    (one,) = read_statement(file)
+    assert (one.asset, Decimal(one.balance), one.date) == ("EUR", Decimal("1250.5"), "2027-01-31")
+    for body, problem in (
+        ("", "no rows"),
+        ("EUR;much;31.01.2027", "row 3, column balance"),
+        ("EUR;1;01/02/2027", "row 3, column date"),
+        ("EUR;1;31.01.2027\nUSD;1;", "row 4, column date"),
+    ):
+        file.write_text(head + body)
+        with pytest.raises(OperatorFault, match=problem):
+            read_statement(file)
+
+
+def alarms(d):
+    return d.v.context("funding").alarms
+
+
+async def asked(d):
+    (row,) = (await d.staff("ReconcileCustody", asset="btc")).results
+    return row.result, row.books, row.unexplained
+
+
+async def waits(d, key):
+    async def is_noted():
+        return "paused" in (await d.reaches(key, "approved")).note
+
+    await eventually(is_noted)
+
+
+@pytest.mark.slow
+async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
+    async with funded(tmp_path, "clearing", poll_s=3600) as d:
+        wallet = d.wallet
+        await d.report(incoming("a", "10"))
+        wallet.received, wallet.costs, wallet.first_status = 10, "0.25", "pending"
+        stuck = await d.withdraw("1.1")
+        await eventually(lambda: wallet.sends == 2)
+        assert await asked(d) == ("matched", "9.75", "0")
+        wallet.states[stuck] = "completed"
+        assert await asked(d) == ("explained", "9.75", "0")
+        wallet.states[stuck], wallet.received, wallet.first_status = "pending", 9, "completed"
+        assert await asked(d) == ("shortfall", "9.75", "-1")
+
+        await d.v.stop("funding")
+        shutil.rmtree(d.v.context("funding").data_dir)
+        await d.v.restart("funding")
+        assert "vault lacks 1 BTC" in alarms(d)["shortfall"]
+        await d.staff("AddWithdrawalAddress", asset="BTC", address="home", **ANN)
+        await waits(d, key := await d.withdraw("0.6"))
+        await exctl(d.v, "funding", "release", "btc")
+        await d.reaches(key, "completed")
+        assert await asked(d) == ("shortfall", "9.25", "-1")
+        assert "shortfall" not in alarms(d)
+
+        wallet.received = 8
+        await exctl(d.v, "funding", "reconcile", code=5)
+        await waits(d, key := await d.withdraw("0.6"))
+        loss = ("custody:vault", "house:other", "BTC", "2", "--reason", "theft")
+        await exctl(d.v, "ledger", "move", *loss)
+        assert await asked(d) == ("matched", "7.25", "0")
+        await d.reaches(key, "completed")
+        wallet.received = 11
+        assert await asked(d) == ("surplus", "6.75", "3")
+
+
+@pytest.mark.slow
+async def test_the_schedule_raises_no_false_alarm_under_traffic(tmp_path, caplog):
+    async with funded(tmp_path, "clearing", reconcile=True, reconcile_s=0.05) as d:
+        wallet = d.wallet
+        await d.terms(auto_limit="1000")
+        await eventually(lambda: wallet.calls > 2)  # it does not know the instruction yet
+        wallet.received = 0
+
+        async def customer(name):
+            for n in range(2, 14):
+                wallet.received += n
+                wallet.costs = str(Decimal(wallet.costs) + Decimal("0.001"))
+                await d.report(incoming(f"{name}{n}", str(n)))
+                await d.reaches(await d.withdraw(f"1.{n}"), "completed")
+
+        await asyncio.gather(*map(customer, "abc"))
+        assert (await d.staff("ListReconciliations")).results
+        assert not [x for x in caplog.messages if x.startswith("alarm")]
+        wallet.received -= Decimal("0.00000001")
+        await eventually(lambda: "0.00000001 BTC" in alarms(d).get("shortfall", ""))
+        assert "alarm shortfall" in caplog.text
+        wallet.received += Decimal("0.00000001")
+        await eventually(lambda: not alarms(d))
+        wallet.is_down = True
+        await eventually(lambda: "HTTP 503" in alarms(d).get("reconciliation", ""))
+
+
+@pytest.mark.slow
+async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
+    async with funded(tmp_path, "clearing", config={"clearing": {"sandbox": True}}) as d:
+
+        async def run(*rows, code=0):
+            (file := tmp_path / "bank.csv").write_text("\n".join(["asset,balance,date", *rows]))
+            return await exctl(d.v, "funding", "reconcile", str(file), code=code)
+
+        await d.terms(
+            asset="USD",
+            custodian="manual",
+            deposit_address="Bank",
+            withdrawal_fee="5",
+            auto_limit="900",
+        )
+        await d.wire("1000")
+        await d.review(early := await d.withdraw("105", asset="USD"), "claim")
+        day = (await d.staff("GetBalanceSheet")).date
+        await exctl(d.v, "clearing", "advance", "--days", "1")
+        await d.review(late := await d.withdraw("205", asset="USD"), "claim")
+        for key in (early, late):
+            await d.settle(key, "completed", reference=key)
+
+        for bad in (f"DOGE,1,{day}", f"usd,2,{day}", "BTC,1,2001-01-01", f"BTC,x,{day}"):
+            assert "row 3" in await run(f"USD,1,{day}", bad, code=1)
+        assert not (await d.staff("ListReconciliations")).results
+        assert not alarms(d)
+        assert "matched" in await run(f"USD,1000,{day}")
+        assert f"{early} -100" in await run(f"USD,900,{day}")
+        await run(f"USD,700,{day}", code=5)
+        assert "manual lacks 200 USD" in alarms(d)["shortfall"]
+        await d.reaches(await d.withdraw("10", asset="USD"), "review")
+
+        await run(f"USD,699,{(await d.staff('GetBalanceSheet')).date}", code=5)
+        await run(f"USD,1000,{day}")
+        assert "manual lacks 1 USD" in alarms(d)["shortfall"]
+        await run("USD,700,")
+        assert not alarms(d)
+        assert "matched" in await exctl(d.v, "funding", "reconciliations")
