@@ -150,8 +150,12 @@ class Books:
         """Log the entries of as many such payments as a record holds. False if there were none."""
         version = self._version
         due = PAYMENTS.select().filter_by(**equal).limit(ENTRIES_MAX)
-        if not (entries := [from_row(row).entry for row in await self.store.rows(due)]):
+        if not (payments := [from_row(row) for row in await self.store.rows(due)]):
             return False
+        for one in payments:
+            if REVERSED in {one.state, one.undone_as} and not one.posted:  # lost in a fork
+                await stop_account(self.ctx, one)
+        entries = [one.entry for one in payments]
         while len(value := msgspec.json.encode(entries)) > VALUE_BYTES_MAX:
             entries.pop()
         try:
@@ -226,7 +230,6 @@ class Books:
         what = REFUND if payment.kind == WITHDRAWAL and amount > 0 else payment.kind
         if payment.kind != WITHDRAWAL and amount < 0:
             what = REVERSAL
-            await stop_account(self.ctx, payment)  # again, since a fork may have lost the stop
         request = BookPaymentRequest(
             request_id=f"{payment.id}-{payment.bookings}",
             leg=TransferLeg(

@@ -267,3 +267,15 @@ async def test_the_venues_own_money_always_needs_a_review(d):
     (row,) = await d.v.context("funding").stores[0].rows(PAYMENTS.select())
     await d.admin.put_record("clearing.own_account", str(row.account_id), b"")
     await d.reaches(await d.withdraw("1"), "review")
+
+
+@pytest.mark.slow
+async def test_so_does_an_insurance_funds(d):
+    await d.report(incoming("a", "10"))
+    fund = "--insurance-member alice --insurance-account ann"
+    for line in (
+        "instrument add P-PERP --asset-class future --currency USD --tick 0.1 --qty-decimals 3",
+        f"perpetual set P-PERP {fund} --tier 50000:20:0.01",
+    ):
+        await exctl(d.v, *shlex.split(line))
+    await d.reaches(await d.withdraw("1"), "review")

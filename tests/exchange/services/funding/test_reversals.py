@@ -111,3 +111,15 @@ async def test_the_stop_covers_other_shards_and_survives_a_fork(tmp_path):
         await d.v.rewound()
         assert await d.booked() == "0"
         await is_stopped(d.withdraw("1"))
+
+
+@pytest.mark.slow
+async def test_the_stop_returns_if_a_fork_loses_the_credit_too(tmp_path):
+    async with funded(tmp_path) as d:
+        point = d.v.fork_point()
+        for status in ("completed", "failed"):
+            await d.report(incoming("a", "2", status=status))
+        await d.v.fork(point)
+        await d.v.rewound()
+        await eventually(lambda: d.v.context("funding").records.count("funding.account_stop"))
+        await is_stopped(d.withdraw("1"))

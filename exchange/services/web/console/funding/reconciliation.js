@@ -3,7 +3,13 @@ import { api, Badge, format, html, Panel, Table, toast, useApi } from "../kit.js
 import { action, figure, LIVE, long, moment } from "./payments.js";
 
 const PATH = "/funding/reconciliations";
-const TONES = { matched: "up", explained: "up", unclear: "warn", surplus: "info", shortfall: "down" };
+const TONES = {
+  matched: "up",
+  explained: "up",
+  unclear: "warn",
+  surplus: "info",
+  shortfall: "down",
+};
 
 function flights({ inFlight, inFlightCount }) {
   const more = inFlightCount - inFlight.length;
