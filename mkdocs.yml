@@ -86,6 +86,7 @@ nav:
       - back-office/statements.md
       - back-office/funding.md
       - back-office/custody.md
+      - back-office/ethereum.md
       - back-office/reconciliation.md
       - back-office/liabilities.md
       - back-office/balance-sheet.md
