@@ -50,6 +50,9 @@ DEFAULTS: Final = {
     "binance_checks_stops": Default(
         _FROM_03, "a Binance stop that would trigger at once is refused"
     ),
+    "binance_resends": Default(
+        _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
+    ),
     "fix_order_source": Default(
         _FROM_03, "a FIX order records its session, so only that can retry it"
     ),

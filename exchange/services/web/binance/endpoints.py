@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Annotated, Any, TypeVar, get_type_hints
 
 import msgspec
@@ -46,10 +46,11 @@ def end_ns(moment: int) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Caller(Call):
-    """A call in the dialect."""
+    """A call in the dialect. `signed` is equal for a request and its exact copies."""
 
     gateway: DialectGateway
     pairs: Pairs
+    signed: bytes = b""
 
     def follows_binance(self, key: str) -> bool:
         """Whether a behaviour of the edition table is on. Strict mode has them all."""
@@ -129,7 +130,8 @@ class Endpoint:
             self.may_sign and key and "signature" in fields
         ):
             return call
-        return await authenticate(call, fields, key, payload if self.is_signed else None)
+        call = await authenticate(call, fields, key, payload if self.is_signed else None)
+        return replace(call, signed=f"{key} ".encode() + payload) if self.is_signed else call
 
     async def answer(self, call: Caller, fields: Json) -> object:
         """Check the permission and the parameters, and answer."""

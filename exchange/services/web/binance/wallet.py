@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import msgspec
 
 from exchange.api.v1 import funding_service_pb2 as pb
-from exchange.client import RefusedError, UnavailableError, new_id
+from exchange.client import RefusedError
 from exchange.errors import invalid
 from exchange.model.money.payments import AssetTerms
 from exchange.model.notation.currencies import MINOR_DECIMALS
@@ -18,8 +18,8 @@ from exchange.services.runtime import Permission
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json, Moment, end_ns, endpoint, start_ns
 from exchange.services.web.binance.errors import Refusal
+from exchange.services.web.binance.idempotency import keyed
 from exchange.services.web.decoding import Params
-from exchange.services.web.problems import Problem
 from exchange.services.web.trading.account import account_of
 
 DEPOSIT_STATUS = {
@@ -119,7 +119,6 @@ async def deposit_address(call: Caller, params: Coin) -> Json:
 async def withdraw(call: Caller, params: Withdrawal) -> Json:
     """Request a withdrawal. `withdrawOrderId` is its idempotency key."""
     request = pb.CreateWithdrawalRequest(
-        request_id=params.withdraw_order_id or new_id(),
         account=account_of(call),
         asset=params.coin,
         amount=params.amount,
@@ -128,10 +127,9 @@ async def withdraw(call: Caller, params: Withdrawal) -> Json:
         network=params.network,
     )
     try:
-        return {"id": (await call.client.call(request)).payment.id}
-    except UnavailableError as error:
-        detail = f"{error.message}; repeat it with withdrawOrderId={request.request_id}"
-        raise Problem(503, "OUTCOME_UNKNOWN", detail) from error
+        with keyed(call, "withdrawOrderId", params.withdraw_order_id) as key:
+            request.request_id = key
+            return {"id": (await call.client.call(request)).payment.id}
     except RefusedError as error:
         if error.reason != "INSUFFICIENT_BALANCE":
             raise

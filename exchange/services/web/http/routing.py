@@ -9,6 +9,7 @@ from typing import Any, TypeVar, get_args, get_type_hints
 
 from aiohttp import web
 
+from exchange.client import new_id
 from exchange.errors import invalid
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import (
@@ -21,6 +22,7 @@ from exchange.services.web.decoding import (
 )
 from exchange.services.web.gateway import GATEWAY, Call
 from exchange.services.web.http.responses import json_response
+from exchange.services.web.problems import retried_with
 
 PREFIX = "/api/v1"
 BODY_METHODS = frozenset({"POST", "PUT", "PATCH"})
@@ -96,9 +98,12 @@ def route(
         takes = hints.get("params", Params)
         strict = method in BODY_METHODS and "{" not in path
 
-        def answer(call: Call, fields: dict[str, Any]) -> Awaitable[object]:
+        async def answer(call: Call, fields: dict[str, Any]) -> object:
+            if key_field == "requestId" and fields.get(key_field, "") == "":
+                fields[key_field] = new_id()
             params = convert(fields, takes, strict=strict)
-            return function(call, params) if "params" in hints else function(call)
+            with retried_with("requestId", fields.get("requestId", "")):
+                return await (function(call, params) if "params" in hints else function(call))
 
         keys = [name for name in KEY_FIELDS if name in takes.__struct_encode_fields__]
         key_field = keys[0] if keys and method != "GET" else ""

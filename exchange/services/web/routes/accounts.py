@@ -118,6 +118,6 @@ async def transfer_to_shard(call: Call, params: ShardTransfer) -> ShardTransferr
         from_shard=call.shard(params.from_shard).name,
         to_shard=call.shard(params.to_shard).name,
         account=call.account(params.account),
-        request_id=params.request_id or None,
+        request_id=params.request_id,
     )
     return ShardTransferred(credited)

@@ -81,7 +81,7 @@ async def adjust_cash(call: Call, params: CashAdjustment) -> Adjusted:
         params.currency.strip().upper(),
         cash_text(field_units(params.amount, CASH_DECIMALS, "amount", NOTIONAL_MAX)),
         reason=params.reason,
-        request_id=params.request_id or None,
+        request_id=params.request_id,
     )
     return Adjusted(answer.poss_dup)
 
@@ -100,7 +100,7 @@ async def adjust_position(call: Call, params: PositionAdjustment) -> Adjusted:
         quantity,
         price=market.price_units(params.price, "price"),
         reason=params.reason,
-        request_id=params.request_id or None,
+        request_id=params.request_id,
     )
     return Adjusted(answer.poss_dup)
 
@@ -112,7 +112,7 @@ async def bust_trade(call: Call, params: TradeBust) -> Adjusted:
         params.trade_id,
         params.reason,
         validate_only=params.validate_only,
-        request_id=params.request_id or None,
+        request_id=params.request_id,
     )
     return Adjusted(answer.poss_dup, await _trade(call, answer.trade))
 
@@ -129,7 +129,7 @@ async def correct_trade(call: Call, params: TradeCorrection) -> Adjusted:
         price=market.price_units(params.price, "price"),
         qty=market.quantity_units(params.quantity, "quantity"),
         validate_only=params.validate_only,
-        request_id=params.request_id or None,
+        request_id=params.request_id,
     )
     return Adjusted(answer.poss_dup, await _trade(call, answer.trade))
 

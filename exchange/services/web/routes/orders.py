@@ -11,7 +11,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2 import SubmitParentResponse
 from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest, OrderRecord
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
-from exchange.client import ClientError, NotFoundError, cancel_order, new_id
+from exchange.client import ClientError, NotFoundError, cancel_order
 from exchange.model.enums import OrdStatus, Side
 from exchange.model.store.namespaces import MOVES
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token
@@ -173,14 +173,12 @@ async def _has_left(call: Call, row: common_pb2.Order) -> bool:
 @route("DELETE", "/orders", Permission.TRADE)
 async def cancel_orders(call: Call, params: CancelFilter) -> Canceled:
     """Cancel all open orders that match."""
-    request_id = params.request_id or new_id()
-    with retried_with("requestId", request_id):
-        outcome = await call.client.mass_cancel(
-            symbol=await call.markets.filter(params.symbol),
-            account=call.account(params.account),
-            side=choose(Side, params.side, "side") or None,
-            cl_ord_id=request_id,
-        )
+    outcome = await call.client.mass_cancel(
+        symbol=await call.markets.filter(params.symbol),
+        account=call.account(params.account),
+        side=choose(Side, params.side, "side") or None,
+        cl_ord_id=params.request_id,
+    )
     check_accepted(outcome.report)
     return Canceled(outcome.report.canceled_count)
 

@@ -216,7 +216,7 @@ async def test_a_countdown_cancels_only_the_own_orders_in_the_book(rig):
 
 async def test_income_names_its_transfer_or_trade(rig):
     trader = rig.trader
-    moved = await asyncio.gather(*(trader.transfer(5) for _ in range(4)))
+    moved = await asyncio.gather(*(trader.transfer(5, clientTranId=n) for n in range(4)))
     rows = await trader.get("income", incomeType="TRANSFER")
     assert sorted(x["tranId"] for x in moved) == [x["tranId"] for x in rows[1:]]
     await rig.dealer.limit("BUY", 1, 2990)
@@ -277,8 +277,12 @@ async def test_wallets_on_two_shards_and_a_stream_across_a_restart(tmp_path):
         session = await v.cleanup.enter_async_context(aiohttp.ClientSession(v.endpoints["http"]))
         alice = Key(session, *await v.api_key("alice"))
         assert "X-PERP or Y-PERP" in (await alice.transfer(100, asset="USD"))["msg"]
-        for name in ("XUSD", "YUSD"):
-            assert (await alice.transfer(100, asset="USD", toSymbol=name))["tranId"]
+        for name in ("XUSD", "YUSD") * 2:
+            assert (await alice.transfer(100, asset="USD", toSymbol=name, clientTranId=name))[
+                "tranId"
+            ]
+        (held,) = await v.admin.pinned("s1").portfolios("alice")
+        assert held.balances[0].withdrawable == "800"
         socket = await user_stream(alice, "/fapi/v1/listenKey")
         await trade(v.client("alice"), v.client("bob"), 2, "100", "Y-PERP")
         await v.stop_shard("s2")
@@ -289,7 +293,13 @@ async def test_wallets_on_two_shards_and_a_stream_across_a_restart(tmp_path):
             assert float(fill["rp"]) == profit
         while float((await event(socket, "ACCOUNT_UPDATE"))["B"][0]["wb"]) != 202:
             pass
-        await alice.transfer(102, "UMFUTURE_MAIN", asset="USD", fromSymbol="YUSD")
+        await v.admin.pinned("s2").adjust_cash("alice", "alice", "USD", "500", reason="stays")
+        for _ in range(2):
+            await alice.transfer(
+                102, "UMFUTURE_MAIN", asset="USD", fromSymbol="YUSD", clientTranId=1
+            )
+        (held,) = await v.admin.pinned("s2").portfolios("alice")
+        assert held.balances[0].withdrawable == "500"
         assert "tranId" in await alice.transfer(902, asset="USD", toSymbol="XUSD")
 
 

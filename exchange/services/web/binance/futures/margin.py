@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from decimal import Decimal
+from hashlib import sha256
 from typing import Annotated, Literal
 
 import msgspec
@@ -22,8 +23,9 @@ from exchange.services.web.binance.futures.account import symbol_settings
 from exchange.services.web.binance.futures.contracts import notional_cap, number
 from exchange.services.web.binance.futures.records import income_rows, transaction_id
 from exchange.services.web.binance.futures.tickets import require_one_way
+from exchange.services.web.binance.idempotency import keyed
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol, Window
-from exchange.services.web.decoding import Amount, Id, Name, Params
+from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params
 from exchange.services.web.trading.account import account_of
 
 REFUSED = -2010
@@ -53,6 +55,7 @@ class PositionMargin(OneSymbol, frozen=True):
     amount: Amount
     type: Literal["1", "2"]
     position_side: Name = "BOTH"
+    client_tran_id: ClientId = ""
 
 
 class Transfer(Params, frozen=True):
@@ -63,6 +66,7 @@ class Transfer(Params, frozen=True):
     amount: Amount
     from_symbol: Name = ""
     to_symbol: Name = ""
+    client_tran_id: ClientId = ""
 
 
 class Transfers(Params, frozen=True):
@@ -129,7 +133,10 @@ async def move_position_margin(call: Caller, params: PositionMargin) -> Json:
     """Move money between the wallet and an isolated position."""
     require_one_way(params.position_side)
     pair, amount = await call.pairs.get(params.symbol), _signed(params.amount, params.type)
-    await call.client.move_margin(pair.symbol, amount, isolated=True, account=account_of(call))
+    with keyed(call, "clientTranId", params.client_tran_id) as key:
+        await call.client.move_margin(
+            pair.symbol, amount, isolated=True, account=account_of(call), request_id=key
+        )
     return DONE | {"amount": abs(number(amount)), "type": int(params.type)}
 
 
@@ -156,19 +163,22 @@ async def transfer(call: Caller, params: Transfer) -> Json:
     """Move money between the spot balance and the futures wallet."""
     amount, symbol = _signed(params.amount, params.type), await _wallet_symbol(call, params)
     try:
-        moved = await call.client.move_margin(symbol, amount, account=account_of(call))
+        with keyed(call, "clientTranId", params.client_tran_id) as key:
+            moved = await call.client.move_margin(
+                symbol, amount, account=account_of(call), request_id=key
+            )
     except ClientError as error:
         if error.reason != "INSUFFICIENT_BALANCE":
             raise
         raise Refusal(-5013, error.reason, error.fault.message) from None
     if amount.startswith("-"):
-        await _send_home(call, symbol, params.asset.upper(), amount.removeprefix("-"))
+        await _send_home(call, symbol, params.asset.upper(), amount.removeprefix("-"), key)
     if moved.seq:
         return {"tranId": transaction_id(call, symbol, moved.seq)}
     return {"tranId": await _transfer_id(call, symbol, amount)}
 
 
-async def _send_home(call: Caller, symbol: str, asset: str, amount: str) -> None:
+async def _send_home(call: Caller, symbol: str, asset: str, amount: str, key: str) -> None:
     """The dialect cannot move funds later, so none stay on a shard where they buy nothing."""
     ctx, shard = call.ctx, call.ctx.shard_of(symbol)
     spot = (x.symbol for x in call.pairs.last_listed() if x.instrument.currency == asset)
@@ -182,13 +192,14 @@ async def _send_home(call: Caller, symbol: str, asset: str, amount: str) -> None
             to_shard=ctx.home.name,
             account=account_of(call),
             reason=f"margin from {symbol}",
+            request_id=sha256(f"home {key}".encode()).hexdigest()[:32],
         )
     except ClientError as error:  # it has left the wallet, so the transfer is confirmed anyway
         log.warning("returned margin may still be on shard %s: %s", shard.name, error)
 
 
 async def _transfer_id(call: Caller, symbol: str, amount: str) -> int:
-    """After a lost answer: the newest such transfer, or 0. An error would cause a second one."""
+    """For a retry: the newest such transfer, or 0. An error would cause a second one."""
     try:
         rows = await income_rows(call, Window(limit=100), symbol, [perps.INCOME_KIND_TRANSFER])
     except ClientError as error:

@@ -129,7 +129,8 @@ export function Form({
       unresolved.current = undefined;
       setProgress({});
     } catch (error) {
-      if (error.code === "OUTCOME_UNKNOWN") unresolved.current = { content, id };
+      const isOpen = error.code === "OUTCOME_UNKNOWN" || error.status >= 500;
+      if (isOpen) unresolved.current = { content, id };
       else if (error.status < 429) unresolved.current = undefined;
       setProgress({ error });
     } finally {
