@@ -15,6 +15,7 @@ from exchange.model.money.perpetual import (
     SetLeverage,
     SetPerpetual,
 )
+from exchange.model.money.transfer import Transfer, TransferLeg
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import CASH_SCALE, PRICE_MAX
 from tests.fuzz.asset_market import MEMBERS, SECOND
@@ -51,7 +52,7 @@ class PerpetualMarket(MarginMarket):
         for _ in range(self.pick(1, 2)):
             draw = self.pick(
                 *(self.index, self.top_up, self.leverage, self.move_margin, self.cross) * 3,
-                *(self.contract, self.release, self.stops, self.stops),
+                *(self.contract, self.release, self.stops, self.stops, self.hand_over),
             )()
             found += draw if isinstance(draw, list) else [draw]
         return found
@@ -132,6 +133,21 @@ class PerpetualMarket(MarginMarket):
             more_flags=OrderFlag.AWAITS_POSITION * self.pick(*[is_exit] * 20, 1),
         )
         return c.with_terms(c.NewOrder(*head, int(flags), self.qty(), price, 0, self.name()), terms)
+
+    def hand_over(self):
+        """A position or part of one, with margin before or after it; a few are invalid."""
+        giver, taker = self.account(), self.pick(*[self.account()] * 20, 0)
+        held = [(x.instrument_id, x.qty) for x in self.engine().perpetual_account(giver).positions]
+        number, qty = self.pick(*held * 3, (self.pick(*self.favoured), self.qty()))
+        price, margin = self.pick(*[self.price()] * 20, 0, 1), self.qty() * CASH_SCALE // 7
+        currency = self.pick(*[self.listed[number - 1].currency] * 20, "EUR")
+        legs = [
+            TransferLeg(giver, number, -qty, price, ""),
+            TransferLeg(taker, number, qty, price, ""),
+        ]
+        for account, amount in ((taker, margin), (giver, -margin))[: self.pick(0, 1, 1, 2)]:
+            legs.insert(self.pick(0, 3), TransferLeg(account, number, amount, 0, currency))
+        return Transfer(self.pick(*[1] * 20, 0), tuple(legs), *self.by(), "why")
 
     def leverage(self):
         settings = self.pick(0, 1, 4, 10, 10, 10, 20, 21), self.pick(0, 1, 1, 2, 2, 3)

@@ -11,7 +11,10 @@ OUTSIDE = 0
 
 
 class TransferLeg(msgspec.Struct, frozen=True, gc=False):
-    """A signed `amount`: cash units of `currency`, or base units of an instrument at `price`."""
+    """A signed `amount`: cash units of `currency`, or base units of an instrument at `price`.
+
+    With both a perpetual and its currency, it moves the account's own cash to its margin (R18.12).
+    """
 
     account_id: int
     instrument_id: int

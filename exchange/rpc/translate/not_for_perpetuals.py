@@ -27,7 +27,11 @@ def perpetual_refusal(
             numbers = [row.instrument_id for row in marks if row.mark_price and not row.index_price]
             fix = "supply an index price, with or without a mark"
         case Transfer(legs=legs):
-            numbers, fix = [leg.instrument_id for leg in legs], _BY_TRADING
+            numbers = [leg.instrument_id for leg in legs]
+            fix = (
+                f"{_BY_TRADING} or, from rules version 11, by a transfer between accounts that "
+                "allows an overdraft, in whole lots and at a price"
+            )
         case AdjustPosition(instrument_id=number) | SplitInstrument(instrument_id=number):
             numbers, fix = [number], _BY_TRADING
         case _:

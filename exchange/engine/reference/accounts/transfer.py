@@ -12,6 +12,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
+from exchange.engine.reference.perpetuals.transfers import book_perpetual_leg, settle_flat_pools
 from exchange.engine.reference.risk.order_holds import held_order, held_order_id, is_held
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -34,6 +35,7 @@ from exchange.model.money.transfer import (
 )
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX
+from exchange.model.versions.rules_version import RULES_11
 
 
 def _judge(state: State, command: Transfer) -> Verdict:
@@ -49,8 +51,10 @@ def _judge(state: State, command: Transfer) -> Verdict:
         listing = state.listings.get(leg.instrument_id)
         if leg.instrument_id and listing is None:
             return refuse(R.UNKNOWN_SYMBOL, f"legs[{number}]")
-        if field := _fault(leg, listing):
+        if field := _perpetual_fault(state, command, leg) or _fault(leg, listing):
             return refuse(R.INVALID_FIELD, f"legs[{number}].{field}")
+        if listing and leg.currency:  # margin stays in its account
+            continue
         if listing and leg.account_id != OUTSIDE:
             key = (leg.account_id, leg.instrument_id)
             positions[key] += leg.amount
@@ -66,14 +70,27 @@ def _judge(state: State, command: Transfer) -> Verdict:
     return Verdict() if command.allow_overdraft else _judge_funds(state, command.legs)
 
 
+def _perpetual_fault(state: State, command: Transfer, leg: TransferLeg) -> str:
+    if leg.instrument_id not in state.perpetuals.contracts:
+        return ""
+    listing = state.listings[leg.instrument_id]
+    if state.rules_version < RULES_11 or not command.allow_overdraft or leg.account_id == OUTSIDE:
+        return "asset"
+    if leg.currency:
+        return "" if leg.currency == listing.instrument.currency else "asset"
+    if not (listing.is_active and listing.contract.mark):
+        return "asset"
+    return "qty" if leg.amount % listing.instrument.lot_size else ""
+
+
 def _fault(leg: TransferLeg, listing: Listing | None) -> str:
-    if listing is None:
+    if listing is None or (listing.perpetual and leg.currency):
         if not CURRENCY_PATTERN.fullmatch(leg.currency):
             return "asset"
         if not 1 <= abs(leg.amount) <= NOTIONAL_MAX:
             return "amount"
         return "price" if leg.price else ""
-    if leg.currency or listing.instrument.base_asset or listing.perpetual:
+    if leg.currency or listing.instrument.base_asset:
         return "asset"
     if not 1 <= abs(leg.amount) <= POSITION_MAX:
         return "qty"
@@ -132,13 +149,21 @@ def book_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[str, str])
 
 def _transfer(state: State, out: Emitter, command: Transfer) -> None:
     legs = [leg for leg in command.legs if leg.account_id != OUTSIDE]
+    perpetuals = state.perpetuals.contracts
     for leg in legs:
+        if leg.instrument_id in perpetuals:
+            book_perpetual_leg(state, out, leg, (command.operator, command.reason))
+            continue
         book_leg(state, out, leg, (command.operator, command.reason))
         if (command.settles, leg.currency) in state.risk.obligations.get(leg.account_id, ()):
             paid = Obligation(leg.account_id, 0, leg.currency)
             _oblige(state, out, ObligationChanged(paid, command.settles))
+    for leg in legs:
+        if leg.instrument_id in perpetuals:
+            settle_flat_pools(state, out, leg)
     if command.allow_overdraft:
-        cancel_unfunded(state, out, (leg.account_id for leg in legs if leg.amount < 0))
+        debits = (leg for leg in legs if leg.amount < 0 or leg.instrument_id in perpetuals)
+        cancel_unfunded(state, out, (leg.account_id for leg in debits))
     schedule_sweep(state)
 
 

@@ -154,6 +154,10 @@ class AssetServicer:
         if leg.symbol and leg.qty and not (leg.asset or amount):
             instrument = named_instrument(self._core.directory, leg.symbol, f"{field}.symbol")
             return TransferLeg(account_id, instrument.instrument_id, leg.qty, leg.price, "")
+        if leg.symbol and leg.asset and amount and not (leg.qty or leg.price):
+            instrument = named_instrument(self._core.directory, leg.symbol, f"{field}.symbol")
+            asset = check.name(leg.asset, f"{field}.asset")
+            return TransferLeg(account_id, instrument.instrument_id, amount, 0, asset)
         raise invalid(field, "give asset and a nonzero amount, or symbol and a nonzero qty")
 
 

@@ -4,6 +4,8 @@
 
 #include "accounts/cash.hpp"
 #include "orders/unfunded.hpp"
+#include "perpetuals/transfers.hpp"
+
 namespace lockstep {
 
 inline std::string leg_name(const Transfer& c, const TransferLeg& leg) {
@@ -13,14 +15,22 @@ inline std::string leg_name(const Transfer& c, const TransferLeg& leg) {
 // Of a valid leg in an instrument.
 inline int64_t qty_of(const TransferLeg& leg) { return static_cast<int64_t>(leg.amount.w[0]); }
 
+inline const char* perpetual_fault(const State& s, const Transfer& c, const TransferLeg& leg, const Listing* l) {
+  if (!l || !l->perpetual) return nullptr;
+  if (s.rules_version < kRules11 || !c.allow_overdraft || !leg.account_id) return "asset";
+  if (!leg.currency.empty()) return leg.currency == l->currency ? nullptr : "asset";
+  if (l->instrument.status != InstrumentStatus::ACTIVE_ || !l->perpetual->mark) return "asset";
+  return qty_of(leg) % static_cast<int64_t>(l->instrument.lot_size) ? "qty" : nullptr;
+}
+
 inline const char* fault_of(const TransferLeg& leg, const Listing* l) {
   auto is_within = [&](Int256 most) { return leg.amount && -most <= leg.amount && leg.amount <= most; };
-  if (!l) {
+  if (!l || (l->perpetual && !leg.currency.empty())) {
     if (!is_currency(leg.currency)) return "asset";
     if (!is_within(kNotionalMax)) return "amount";
     return leg.price ? "price" : nullptr;
   }
-  if (!leg.currency.empty() || l->is_pair || l->perpetual) return "asset";
+  if (!leg.currency.empty() || l->is_pair) return "asset";
   if (!is_within(kPositionMax)) return "qty";
   return leg.price < int{l->is_future()} || leg.price > kPriceMax ? "price" : nullptr;
 }
@@ -65,8 +75,9 @@ inline Verdict judge(State& s, const Transfer& c) {
       return refuse(R::UNKNOWN_ACCOUNT_, leg_name(c, leg));
     const Listing* l = s.listing(leg.instrument_id);
     if (leg.instrument_id && !l) return refuse(R::UNKNOWN_SYMBOL_, leg_name(c, leg));
-    if (const char* field = fault_of(leg, l))
-      return refuse(R::INVALID_FIELD_, leg_name(c, leg) + "." + field);
+    for (const char* field : {perpetual_fault(s, c, leg, l), fault_of(leg, l)})
+      if (field) return refuse(R::INVALID_FIELD_, leg_name(c, leg) + "." + field);
+    if (l && !leg.currency.empty()) continue;  // margin stays in its account
     if (l && leg.account_id) {
       i128 moved = positions[{leg.account_id, l->id()}] += qty_of(leg);
       if (magnitude(s.position(leg.account_id, l->id()) + moved) > u128{kPositionMax})
@@ -105,8 +116,14 @@ inline void oblige(State& s, Emitter& out, const ObligationChanged& e) {
 inline void effect(State& s, Emitter& out, const Transfer& c) {
   Why why{c.operator_, c.reason};
   std::set<uint32_t> debited;
+  auto is_perpetual = [&](const TransferLeg& leg) { return leg.instrument_id && s.at(leg.instrument_id).perpetual; };
   for (const TransferLeg& leg : c.legs) {
     if (!leg.account_id) continue;
+    if (is_perpetual(leg)) {
+      perp::book_leg(s, out, leg, why);
+      debited.insert(leg.account_id);
+      continue;
+    }
     if (leg.instrument_id)
       book_position(s, out, leg.account_id, {&s.at(leg.instrument_id), qty_of(leg), leg.price}, why);
     else
@@ -115,6 +132,8 @@ inline void effect(State& s, Emitter& out, const Transfer& c) {
       oblige(s, out, {{leg.account_id, {}, leg.currency}, c.settles});
     if (c.allow_overdraft && leg.amount.negative()) debited.insert(leg.account_id);
   }
+  for (const TransferLeg& leg : c.legs)
+    if (is_perpetual(leg)) perp::settle_flat_pools(s, out, leg);
   cancel_unfunded(s, out, debited);
   schedule_sweep(s);
 }
