@@ -82,6 +82,7 @@ nav:
       - venue/disaster-recovery.md
   - Back office:
       - back-office/clearing.md
+      - back-office/defaults.md
       - back-office/corporate-actions.md
       - back-office/statements.md
       - back-office/funding.md

@@ -106,6 +106,9 @@ class ClearedVenue:
         while effects := {key: one for key, one in self.books.effects.items() if not one.error}:
             key = min(effects, key=lambda key: effects[key].number)
             effect = effects[key]
+            if effect.action == "check_successor":  # its account has no limits here
+                self._log(pb.ClearingCommandOutcome(request_id=self.by()[0], command_id=key))
+                continue
             send = self._attempt if effect.action in {"exercise", "retire"} else self.must
             send(*self._commands(effect, (f"{key}.{effect.attempt}", "clearing")))
             assert effect.error or key not in self.books.effects, f"not recognised: {effect}"

@@ -366,7 +366,7 @@ class PriceAdversary:
             self.traders.remove(account)
             self.oracle.forget_stops(account)
             names = {"member": f"m{account}", "successor": f"m{SUCCESSOR}"}
-            assert not self.venue.request(pb.DeclareDefaultRequest(**names))
+            assert not self.venue.request(pb.ClearingDefault(**names))
 
     def reconcile(self):
         """With prices supplied, no default is left waiting, and the books agree."""

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from cli.commands.clearing.calls import account_option, change, rows, show
+from cli.commands.clearing.calls import account_option, call, change, rows, show
 from cli.framework.confirm import confirm
 from cli.framework.manual_price import ask_about_price, preview_by
 from cli.framework.params import CODE, NUMBER, Whole
@@ -114,15 +114,61 @@ def collateral(app: App, /, amount: str, release: bool, **fields: Any) -> None:
 @click.command("default", cls=Verb)
 @click.argument("member")
 @click.option("--successor", required=True, metavar="MEMBER", help="Who takes over its positions.")
+@click.option(
+    "--price", "prices", multiple=True, metavar="SYMBOL=PRICE", help="Default: the valuation price."
+)
+@click.option(
+    "--rate", "rates", multiple=True, metavar="BASE/QUOTE=RATE", help="To convert its other money."
+)
+@click.option("--preview", is_flag=True, help="Only show who would pay what.")
 @yes_option
 @request_id_option
 @with_app
-def default(app: App, /, member: str, yes: bool, **fields: Any) -> None:
+def default(app: App, /, preview: bool, yes: bool, request_id: str | None, **fields: Any) -> None:
     """Declare a member in default, close it out and run the waterfall.
+
+    Its customers move to the successor. The confirmation shows who pays what, and names each price
+    that is more than 5 % from the valuation price. Repeat the command to give a default that waits
+    another successor, prices or rates.
 
     \b
     Examples:
-      exctl clearing default bob --successor mm1 --yes
+      exctl clearing default bob --successor mm1 --preview
+      exctl clearing default bob --successor mm1 --price ABC=70 --rate EUR/USD=1.08
     """
-    confirm(f"{member} will be stopped and all its accounts closed out", member, yes=yes)
-    change(app, "DeclareDefault", member=member, **fields)
+    if preview:
+        _show_preview(app, call(app, "PreviewDefault", **fields))
+        return
+    confirm(_impact(app, fields, is_retry=bool(yes and request_id)), fields["member"], yes=yes)
+    change(app, "DeclareDefault", request_id=request_id, **fields)
+
+
+def _impact(app: App, fields: dict[str, Any], *, is_retry: bool) -> str:
+    from exchange.client import AsyncClient, ClientError
+    from exchange.rpc.catalogue import request_for
+
+    async def summary(client: AsyncClient) -> str:
+        try:
+            return str((await client.call(request_for("PreviewDefault", **fields))).summary)
+        except ClientError as error:
+            is_stated = fields["prices"] or fields["rates"]  # an older release would ignore them
+            if is_stated if error.fault.code == "UNIMPLEMENTED" else not is_retry:
+                raise
+            return (
+                f"{fields['member']} will be stopped and closed out (no preview: {error.message})"
+            )
+
+    return app.run(summary)
+
+
+def _show_preview(app: App, found: Any) -> None:
+    if not app.output.is_table:
+        app.output.record(found, {})
+        return
+    show(app, "shares", found.shares, "layer party #amount currency")
+    moves = [f"customer {old} moves as {new}" for old, new in sorted(found.customers.items())]
+    if more := found.customer_count - len(moves):
+        moves.append(f"{more:,} more customer accounts move")
+    prices = f"prices: {' '.join(found.prices)}" if found.prices else ""
+    for line in filter(None, (prices, *moves, found.impact, *found.notes, found.shortfall)):
+        app.output.note(line)

@@ -35,6 +35,9 @@ def status(app: App, /) -> None:
     cells |= {f"{row.account} {row.asset}": row.total for row in found.house_balances}
     cells |= {f"refused {n}": why for n, why in enumerate(found.refused_commands, 1)}
     cells |= {f"waiting {n}": why for n, why in enumerate(found.waits, 1)}
+    for n, debt in enumerate(found.default_debts, 1):
+        owed = f"{debt.party or 'the house'} {debt.amount} {debt.currency}"
+        cells[f"debt {n}"] = f"{debt.defaulter} owes {owed} ({debt.layer})"
     app.output.record(found, cells)
 
 

@@ -278,23 +278,34 @@ class DepositoryAdvice(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., obligation_id: _Optional[int] = ..., reference: _Optional[str] = ..., status: _Optional[str] = ..., security: _Optional[str] = ..., qty: _Optional[str] = ..., is_face_amount: _Optional[bool] = ..., amount: _Optional[str] = ..., currency: _Optional[str] = ..., safekeeping_account: _Optional[str] = ..., message_id: _Optional[str] = ..., may_be_duplicate: _Optional[bool] = ..., transaction_id: _Optional[str] = ..., previously_settled_qty: _Optional[str] = ...) -> None: ...
 
 class ClearingCommandOutcome(_message.Message):
-    __slots__ = ("request_id", "command_id", "error", "reason")
+    __slots__ = ("request_id", "command_id", "error", "reason", "shortfall", "cash")
+    class CashEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     COMMAND_ID_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    SHORTFALL_FIELD_NUMBER: _ClassVar[int]
+    CASH_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     command_id: str
     error: str
     reason: str
-    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    shortfall: str
+    cash: _containers.ScalarMap[str, str]
+    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., shortfall: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class GetClearingStatusRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
 class GetClearingStatusResponse(_message.Message):
-    __slots__ = ("business_date", "last_trade_id", "open_obligations", "fails", "queued_commands", "refused_commands", "house_balances", "waits")
+    __slots__ = ("business_date", "last_trade_id", "open_obligations", "fails", "queued_commands", "refused_commands", "house_balances", "waits", "default_debts")
     BUSINESS_DATE_FIELD_NUMBER: _ClassVar[int]
     LAST_TRADE_ID_FIELD_NUMBER: _ClassVar[int]
     OPEN_OBLIGATIONS_FIELD_NUMBER: _ClassVar[int]
@@ -303,6 +314,7 @@ class GetClearingStatusResponse(_message.Message):
     REFUSED_COMMANDS_FIELD_NUMBER: _ClassVar[int]
     HOUSE_BALANCES_FIELD_NUMBER: _ClassVar[int]
     WAITS_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_DEBTS_FIELD_NUMBER: _ClassVar[int]
     business_date: str
     last_trade_id: int
     open_obligations: int
@@ -311,7 +323,8 @@ class GetClearingStatusResponse(_message.Message):
     refused_commands: _containers.RepeatedScalarFieldContainer[str]
     house_balances: _containers.RepeatedCompositeFieldContainer[SettledBalance]
     waits: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, business_date: _Optional[str] = ..., last_trade_id: _Optional[int] = ..., open_obligations: _Optional[int] = ..., fails: _Optional[int] = ..., queued_commands: _Optional[int] = ..., refused_commands: _Optional[_Iterable[str]] = ..., house_balances: _Optional[_Iterable[_Union[SettledBalance, _Mapping]]] = ..., waits: _Optional[_Iterable[str]] = ...) -> None: ...
+    default_debts: _containers.RepeatedCompositeFieldContainer[DefaultShare]
+    def __init__(self, business_date: _Optional[str] = ..., last_trade_id: _Optional[int] = ..., open_obligations: _Optional[int] = ..., fails: _Optional[int] = ..., queued_commands: _Optional[int] = ..., refused_commands: _Optional[_Iterable[str]] = ..., house_balances: _Optional[_Iterable[_Union[SettledBalance, _Mapping]]] = ..., waits: _Optional[_Iterable[str]] = ..., default_debts: _Optional[_Iterable[_Union[DefaultShare, _Mapping]]] = ...) -> None: ...
 
 class VerifyClearingRequest(_message.Message):
     __slots__ = ()
@@ -734,14 +747,85 @@ class PostCollateralResponse(_message.Message):
     def __init__(self, summary: _Optional[str] = ...) -> None: ...
 
 class DeclareDefaultRequest(_message.Message):
-    __slots__ = ("request_id", "member", "successor")
+    __slots__ = ("request_id", "member", "successor", "prices", "rates")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    PRICES_FIELD_NUMBER: _ClassVar[int]
+    RATES_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     member: str
     successor: str
-    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., successor: _Optional[str] = ...) -> None: ...
+    prices: _containers.RepeatedScalarFieldContainer[str]
+    rates: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., successor: _Optional[str] = ..., prices: _Optional[_Iterable[str]] = ..., rates: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ClearingDefault(_message.Message):
+    __slots__ = ("request_id", "member", "successor", "prices", "rates")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    PRICES_FIELD_NUMBER: _ClassVar[int]
+    RATES_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    member: str
+    successor: str
+    prices: _containers.RepeatedScalarFieldContainer[str]
+    rates: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., successor: _Optional[str] = ..., prices: _Optional[_Iterable[str]] = ..., rates: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PreviewDefaultRequest(_message.Message):
+    __slots__ = ("member", "successor", "prices", "rates")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    PRICES_FIELD_NUMBER: _ClassVar[int]
+    RATES_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    successor: str
+    prices: _containers.RepeatedScalarFieldContainer[str]
+    rates: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, member: _Optional[str] = ..., successor: _Optional[str] = ..., prices: _Optional[_Iterable[str]] = ..., rates: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PreviewDefaultResponse(_message.Message):
+    __slots__ = ("shares", "prices", "impact", "shortfall", "notes", "customers", "customer_count", "summary")
+    class CustomersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    SHARES_FIELD_NUMBER: _ClassVar[int]
+    PRICES_FIELD_NUMBER: _ClassVar[int]
+    IMPACT_FIELD_NUMBER: _ClassVar[int]
+    SHORTFALL_FIELD_NUMBER: _ClassVar[int]
+    NOTES_FIELD_NUMBER: _ClassVar[int]
+    CUSTOMERS_FIELD_NUMBER: _ClassVar[int]
+    CUSTOMER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SUMMARY_FIELD_NUMBER: _ClassVar[int]
+    shares: _containers.RepeatedCompositeFieldContainer[DefaultShare]
+    prices: _containers.RepeatedScalarFieldContainer[str]
+    impact: str
+    shortfall: str
+    notes: _containers.RepeatedScalarFieldContainer[str]
+    customers: _containers.ScalarMap[str, str]
+    customer_count: int
+    summary: str
+    def __init__(self, shares: _Optional[_Iterable[_Union[DefaultShare, _Mapping]]] = ..., prices: _Optional[_Iterable[str]] = ..., impact: _Optional[str] = ..., shortfall: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ..., customers: _Optional[_Mapping[str, str]] = ..., customer_count: _Optional[int] = ..., summary: _Optional[str] = ...) -> None: ...
+
+class DefaultShare(_message.Message):
+    __slots__ = ("layer", "party", "currency", "amount", "defaulter")
+    LAYER_FIELD_NUMBER: _ClassVar[int]
+    PARTY_FIELD_NUMBER: _ClassVar[int]
+    CURRENCY_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    DEFAULTER_FIELD_NUMBER: _ClassVar[int]
+    layer: str
+    party: str
+    currency: str
+    amount: str
+    defaulter: str
+    def __init__(self, layer: _Optional[str] = ..., party: _Optional[str] = ..., currency: _Optional[str] = ..., amount: _Optional[str] = ..., defaulter: _Optional[str] = ...) -> None: ...
 
 class DeclareDefaultResponse(_message.Message):
     __slots__ = ("summary",)

@@ -155,6 +155,11 @@ class ClearingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultResponse.FromString,
                 _registered_method=True)
+        self.PreviewDefault = channel.unary_unary(
+                '/exchange.api.v1.ClearingService/PreviewDefault',
+                request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultResponse.FromString,
+                _registered_method=True)
         self.AnnounceCorporateAction = channel.unary_unary(
                 '/exchange.api.v1.ClearingService/AnnounceCorporateAction',
                 request_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.AnnounceCorporateActionRequest.SerializeToString,
@@ -370,6 +375,13 @@ class ClearingServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def PreviewDefault(self, request, context):
+        """Shows who would pay what in a default, and changes nothing.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def AnnounceCorporateAction(self, request, context):
         """Schedules a corporate action.
         """
@@ -548,6 +560,11 @@ def add_ClearingServiceServicer_to_server(servicer, server):
                     servicer.DeclareDefault,
                     request_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultResponse.SerializeToString,
+            ),
+            'PreviewDefault': grpc.unary_unary_rpc_method_handler(
+                    servicer.PreviewDefault,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultResponse.SerializeToString,
             ),
             'AnnounceCorporateAction': grpc.unary_unary_rpc_method_handler(
                     servicer.AnnounceCorporateAction,
@@ -1239,6 +1256,33 @@ class ClearingService:
             '/exchange.api.v1.ClearingService/DeclareDefault',
             exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_clearing__service__pb2.DeclareDefaultResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PreviewDefault(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.ClearingService/PreviewDefault',
+            exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_clearing__service__pb2.PreviewDefaultResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -85,6 +85,8 @@ class ClearingServiceStub:
     """Moves cash between a member's first account and the clearing house."""
     DeclareDefault: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.DeclareDefaultRequest, _clearing_service_pb2.DeclareDefaultResponse]
     """Stops a member, closes out its accounts and runs the default waterfall."""
+    PreviewDefault: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.PreviewDefaultRequest, _clearing_service_pb2.PreviewDefaultResponse]
+    """Shows who would pay what in a default, and changes nothing."""
     AnnounceCorporateAction: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.AnnounceCorporateActionRequest, _clearing_service_pb2.AnnounceCorporateActionResponse]
     """Schedules a corporate action."""
     CancelCorporateAction: _grpc.UnaryUnaryMultiCallable[_clearing_service_pb2.CancelCorporateActionRequest, _clearing_service_pb2.CancelCorporateActionResponse]
@@ -157,6 +159,8 @@ class ClearingServiceAsyncStub(ClearingServiceStub):
     """Moves cash between a member's first account and the clearing house."""
     DeclareDefault: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.DeclareDefaultRequest, _clearing_service_pb2.DeclareDefaultResponse]  # type: ignore[assignment]
     """Stops a member, closes out its accounts and runs the default waterfall."""
+    PreviewDefault: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.PreviewDefaultRequest, _clearing_service_pb2.PreviewDefaultResponse]  # type: ignore[assignment]
+    """Shows who would pay what in a default, and changes nothing."""
     AnnounceCorporateAction: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.AnnounceCorporateActionRequest, _clearing_service_pb2.AnnounceCorporateActionResponse]  # type: ignore[assignment]
     """Schedules a corporate action."""
     CancelCorporateAction: _aio.UnaryUnaryMultiCallable[_clearing_service_pb2.CancelCorporateActionRequest, _clearing_service_pb2.CancelCorporateActionResponse]  # type: ignore[assignment]
@@ -370,6 +374,14 @@ class ClearingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_clearing_service_pb2.DeclareDefaultResponse, _abc.Awaitable[_clearing_service_pb2.DeclareDefaultResponse]]:
         """Stops a member, closes out its accounts and runs the default waterfall."""
+
+    @_abc_1.abstractmethod
+    def PreviewDefault(
+        self,
+        request: _clearing_service_pb2.PreviewDefaultRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_clearing_service_pb2.PreviewDefaultResponse, _abc.Awaitable[_clearing_service_pb2.PreviewDefaultResponse]]:
+        """Shows who would pay what in a default, and changes nothing."""
 
     @_abc_1.abstractmethod
     def AnnounceCorporateAction(

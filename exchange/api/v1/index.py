@@ -208,6 +208,7 @@ SERVICE_OF = {
     'PlaceSymbols': 'ShardService',
     'PostCollateral': 'ClearingService',
     'PreviewClearingPrice': 'ClearingService',
+    'PreviewDefault': 'ClearingService',
     'PreviewReferencePrice': 'MarginService',
     'PromoteDr': 'ClusterService',
     'PublishLiabilities': 'FundingService',

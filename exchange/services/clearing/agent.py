@@ -15,10 +15,13 @@ from exchange.client import (
     OutcomeUnknownError,
     OverloadedError,
     RefusedError,
+    ShardsUnconfirmedError,
     UnavailableError,
     new_id,
 )
 from exchange.client.calls.service import SERVICE_NOT_RUNNING
+from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
@@ -33,6 +36,7 @@ from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.progress import Progress, ProgressWriter, progress_of
 from exchange.services.clearing.risk.debts import debt_alarms
 from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.succession.commands import DefaultCommands
 from exchange.services.runtime import Shard
 
 ROUND_MAX = 200
@@ -44,7 +48,9 @@ DEBT_SCAN_SHARE = 0.05
 TICK_S = 30.0
 """The least time between two clock records, in case this host's clock is ahead of the log's."""
 
-_ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD"})
+_ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD", "ALREADY_ENGAGED"})
+_PER_CUSTOMER = frozenset({"copy_controls", "port_balances"})
+_UNLOGGED = frozenset({"merge_indices", "empty_wallets"})
 
 
 class _Work(NamedTuple):
@@ -102,7 +108,12 @@ class Agent:
             try:
                 pause_s = await self._watch_debts(await self._round())
                 self._ctx.alarm("engine", "")
-            except (UnavailableError, OutcomeUnknownError, OverloadedError) as error:
+            except (
+                UnavailableError,
+                OutcomeUnknownError,
+                OverloadedError,
+                ShardsUnconfirmedError,
+            ) as error:
                 self._ctx.alarm("engine", f"commands are waiting: {error.message}")
                 pause_s = RETRY_S
             with suppress(TimeoutError):
@@ -168,11 +179,12 @@ class Agent:
     async def _send(self, key: str, effect: Effect) -> None:
         outcome = pb.ClearingCommandOutcome(request_id=new_id(), command_id=key)
         sender = Sender(self._ctx, self._keeper.market, key, effect)
+        of_default = getattr(DefaultCommands(self._keeper, effect, outcome), effect.action, None)
         try:
-            is_skipped = await getattr(sender, effect.action)(**effect.arguments)
+            is_skipped = await (of_default or getattr(sender, effect.action))(**effect.arguments)
             if effect.action == "rename":  # later commands need the new symbol
                 await self._keeper.sync()
-            if not is_skipped and effect.action not in {"merge_indices", "empty_wallets"}:
+            if not (is_skipped or of_default or effect.action in _UNLOGGED):
                 return
         except (RefusedError, InvalidRequestError) as error:
             is_moot = error.reason in _ALREADY_DONE or effect.action == "close"
@@ -183,9 +195,13 @@ class Agent:
             if error.reason != SERVICE_NOT_RUNNING:
                 raise
             outcome.error = error.message  # payments must not wait for the marketdata service
-        except ValueError as error:  # a number beyond the range of its field
+        except (ValueError, UnreadableRecord) as error:  # ValueError: a number out of range
             outcome.error = str(error)
-        await self._keeper.submit(outcome)
+        if effect.action in _PER_CUSTOMER:  # the next round waits for the books
+            record = outcome.DESCRIPTOR.name, outcome.SerializeToString()
+            await self._ctx.client.put_record(CLEARING_REQUESTS, *record)
+        else:
+            await self._keeper.submit(outcome)
 
 
 def _work(books: Books) -> _Work:

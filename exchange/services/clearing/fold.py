@@ -55,7 +55,7 @@ from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, 
 from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
-from exchange.services.clearing.risk import default
+from exchange.services.clearing.defaults import procedure
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
 from exchange.services.clearing.settlement import netting
 
@@ -116,7 +116,7 @@ def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
             records = list(group)
             books.cause = shard, records[0].seq
             _Command(books, fees, shard, [record.event for record in records]).apply()
-        default.fall_due(books)  # last: the entry may have moved the guard price again
+        procedure.fall_due(books)  # last: the entry may have moved the guard price again
         due_ns = timetable.next_due_ns(books)
     _clear(books, run, shard)
 
@@ -155,6 +155,7 @@ class _Command:
         self._request_id = self._split_unit = ""
         self._is_booked = self._is_ours = self._is_revision = False
         self._causeless: Effect | None = None
+        self._effect: Effect | None = None
         self._roundings: list[Leg] = []
         self._exercised: list[OptionExercised] = []
 
@@ -183,8 +184,10 @@ class _Command:
             exercises.book(self._books, self._exercised)
         if self._is_ours:
             corporate_actions.advance(self._books)
-        if self._is_ours or (self._books.price_waits and self._changes_prices()):
-            default.advance(self._books)
+        books = self._books
+        moves_money = books.default_cases and procedure.follow(books, self._events, self._effect)
+        if self._is_ours or moves_money or (books.price_waits and self._changes_prices()):
+            procedure.advance(books)
 
     def _changes_prices(self) -> bool:
         kinds = MarkChanged | ValuationChanged | ClosingPrice | ev.InstrumentChanged
@@ -235,7 +238,7 @@ class _Command:
             case ev.AdminAccepted(request_id=request_id) if event.operator:
                 self._request_id, key = request_id, request_id.partition(".")[0]
                 if effect := books.effects.get(key):
-                    self._is_ours, self._is_booked = True, bool(effect.legs)
+                    self._is_ours, self._is_booked, self._effect = True, bool(effect.legs), effect
                     books.effects.drop(key)
                     exercises.answer(books, effect.number)
                 elif books.shards and (sent := _OWN_REQUEST.fullmatch(request_id)):

@@ -33,9 +33,13 @@ from exchange.services.clearing.books import lots
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import FED, WEEKDAYS, sessions
+from exchange.services.clearing.defaults import procedure
 from exchange.services.clearing.risk import default, margin
 from exchange.services.clearing.rules import patched
 from exchange.services.clearing.settlement import advices, fails
+
+_NEEDED = frozenset({"declare_owed", "hold_ex_date", "check_successor", "port_balances"})
+"""Commands that cannot be discarded."""
 
 
 def fingerprint(value: bytes) -> str:
@@ -150,8 +154,9 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
             books.effects.drop(key)
         elif effect and outcome.error:
             books.effects.put(key, effect).error = outcome.error
-        else:
+        elif effect:
             books.effects.drop(key)
+            procedure.answer(books, effect, outcome)
         return outcome.error
 
     return plan
@@ -161,10 +166,7 @@ def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
     refused = {
         key: effect
         for key, effect in books.effects.items()
-        if effect.error
-        and not (
-            request.discard and (effect.legs or effect.action in {"declare_owed", "hold_ex_date"})
-        )
+        if effect.error and not (request.discard and (effect.legs or effect.action in _NEEDED))
     }
 
     def plan() -> str:
@@ -191,6 +193,7 @@ _HANDLERS: dict[str, Callable[[Books, Any], Plan]] = {
     "BuyInRequest": fails.buy_in,
     "CancelCorporateActionRequest": announcements.cancel,
     "ClearingCommandOutcome": _note_outcome,
+    "ClearingDefault": procedure.declare,
     "CompensateFailRequest": fails.compensate,
     "DeclareDefaultRequest": default.declare,
     "DepositoryAdvice": advices.accept,

@@ -28,10 +28,11 @@ class Sender:
         self._ctx, self._client, self._market = ctx, ctx.client, market
         self._id, self._reason, self._legs = f"{key}.{effect.attempt}", effect.reason, effect.legs
 
-    async def transfer(self, settles: str = "", shard: int = 0) -> None:
+    async def transfer(self, settles: str = "", shard: int = 0, *, is_funded: bool = False) -> None:
         """Move balances; the outside world takes the other side of what does not net.
 
-        A payment that `settles` amounts owed goes to the `shard` that has them.
+        A payment that `settles` amounts owed goes to the `shard` that has them. Unless it
+        `is_funded`, debits draw on the other shards.
         """
         outside: Counter[tuple[str, int]] = Counter()
         for leg in self._legs:
@@ -40,7 +41,7 @@ class Sender:
         legs = map(self._leg, self._legs + rest)
         security = next(filter(None, (self._market.security(leg.unit) for leg in self._legs)), None)
         to = self._ctx.shard_of(security.symbol) if security else self._shard(shard)
-        if self._ctx.is_sharded:
+        if self._ctx.is_sharded and not is_funded:
             await cover_debits(self._ctx, self._market, to, self._legs, self._reason)
         await to.client.transfer(
             legs, self._reason, allow_overdraft=True, settles=settles, request_id=self._id
@@ -180,6 +181,13 @@ class Sender:
         """Engage a defaulter's kill switch."""
         await self._client.engage_kill_switch(
             kill_target("member", member=member), self._reason, request_id=self._id
+        )
+
+    async def open_account(self, old: int, at: int, name: str) -> None:
+        """Open the account that replaces a customer's `old` one, beside the account `at`."""
+        member, former = owner(self._market, at)["member"], self._market.accounts[old]
+        await self._client.create_account(
+            member, name, independent=bool(former.independent), request_id=self._id
         )
 
     def _listed(self, instrument: int) -> tuple[Shard, int]:

@@ -13,7 +13,10 @@ from exchange.services.clearing.books.shard_events import book_id
 
 
 class Moves:
-    """The accounts of a member have one owner, except the independent ones."""
+    """The accounts of a member have one owner, except the independent ones.
+
+    A customer that a default has ported owns both its accounts.
+    """
 
     def __init__(self, books: Books, shard: int, events: Iterable[Event]) -> None:
         self._books = books
@@ -21,6 +24,7 @@ class Moves:
         self._receiving: set[tuple[int, str]] = set()
         self._numbers: dict[tuple[int, str], int] = {}
         self._signs: set[tuple[str, bool]] = set()
+        self._ported: dict[int, int] = {}
         for event in events:
             if isinstance(event, CashAdjusted):
                 leg = Leg(event.account_id, event.currency, event.amount)
@@ -31,9 +35,11 @@ class Moves:
                 continue
             if leg.account:
                 self._signs.add((leg.unit, leg.amount > 0))
+            if new := books.ported.get(leg.account):
+                self._ported |= {leg.account: new, new: new}
             if (key := self._key(leg)) and leg.amount < 0:
                 self._sources[key].append(leg.account)
-            elif key and not leg.price:
+            elif key and not self._has_new_cost(leg):
                 self._receiving.add(key)
 
     def is_between_accounts(self, leg: Leg) -> bool:
@@ -48,8 +54,17 @@ class Moves:
         number = self._numbers.setdefault(key, self._books.head.last_entry + 1)
         if leg.amount < 0:
             return f"out {number}"
-        return "" if leg.price else " ".join(map(str, ("in", number, *self._sources[key])))
+        return (
+            ""
+            if self._has_new_cost(leg)
+            else " ".join(map(str, ("in", number, *self._sources[key])))
+        )
+
+    def _has_new_cost(self, leg: Leg) -> bool:
+        return bool(leg.price) and leg.account not in self._ported
 
     def _key(self, leg: Leg) -> tuple[int, str] | None:
+        if new := self._ported.get(leg.account):  # a short position has no lots to pass on
+            return (-new, leg.unit) if (leg.account == new) == (leg.amount > 0) else None
         account = self._books.market.accounts.get(leg.account)
         return (account.member_id, leg.unit) if account and not account.independent else None

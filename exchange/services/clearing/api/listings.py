@@ -22,6 +22,7 @@ from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Obligation
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.calendars import settlement_date
+from exchange.services.clearing.defaults.parties import unpaid_withdrawals
 from exchange.services.clearing.risk import margin
 from exchange.services.clearing.settlement.instructions import instruction
 from exchange.services.runtime.peers.parties import Parties
@@ -81,6 +82,7 @@ def _refused(books: Books, effect: Effect) -> str:
 def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
     """Totals and house accounts."""
     refused = [_refused(books, effect) for effect in books.effects.ordered() if effect.error]
+    unpaid = [x for key in sorted(books.default_cases) for x in unpaid_withdrawals(books, key)]
     house = sorted(item for item in books.settled.items() if item[0][0] < 0)
     return pb.GetClearingStatusResponse(
         business_date=books.head.date,
@@ -89,7 +91,19 @@ def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatu
         fails=sum(one.status == "failing" for one in books.obligations.values()),
         queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)),
         refused_commands=refused[:PAGE],
-        waits=valuation_price.waits(books)[:PAGE],
+        waits=(valuation_price.waits(books) + unpaid)[:PAGE],
+        default_debts=[
+            pb.DefaultShare(
+                defaulter=books.market.members[member],
+                layer=claim.layer,
+                party=books.market.members.get(payer, ""),
+                currency=claim.currency,
+                amount=text(amount),
+            )
+            for member, case in sorted(books.default_cases.items())
+            for claim in case.claims
+            for payer, amount in claim.amounts.items()
+        ],
         house_balances=[views.balance(books.market, key, held, held) for key, held in house],
     )
 

@@ -31,6 +31,7 @@ from exchange.services.clearing.reconciliation import MemberFile
 from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
 from exchange.services.clearing.shortfalls import require_at_home
+from exchange.services.clearing.succession.preview import preview
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
@@ -70,7 +71,7 @@ class Servicer:
     ListCorporateActions = partialmethod(_read, listings.actions)
     ListEntitlements = partialmethod(_read, listings.entitlements)
     SetClearingRules = RunSettlement = RetryClearingCommands = SetFinalPrice = _submit
-    BuyIn = CompensateFail = DeclareDefault = _submit
+    BuyIn = CompensateFail = _submit
     AnnounceCorporateAction = CancelCorporateAction = _submit
 
     async def summarize(self, request: Any) -> str:
@@ -78,8 +79,30 @@ class Servicer:
         if isinstance(request, pb.SubmitDepositoryMessageRequest):
             read_advices(request.content)
             return ""
+        if isinstance(request, pb.DeclareDefaultRequest):
+            return (await self._affordable(request)).summary
         await self._keeper.sync()
         return await self._keeper.look(partial(_summary, request))
+
+    async def PreviewDefault(
+        self, request: pb.PreviewDefaultRequest, call: Call
+    ) -> pb.PreviewDefaultResponse:
+        """Say who would pay what."""
+        return await preview(self._keeper, request.member, _declaration(request))
+
+    async def DeclareDefault(self, request: pb.DeclareDefaultRequest, call: Call) -> Any:
+        """Start a default, if the successor can afford it."""
+        key = scoped_id(request, call)
+        await self._keeper.sync()
+        if not await self._keeper.look(lambda books: books.history.request(key)):
+            await self._affordable(request)
+        return await self._submit(_declaration(request), call, "DeclareDefault")
+
+    async def _affordable(self, request: pb.DeclareDefaultRequest) -> pb.PreviewDefaultResponse:
+        found = await preview(self._keeper, request.member, _declaration(request))
+        if found.shortfall:
+            raise fields.refused(f"{request.member} was not stopped, as {found.shortfall}")
+        return found
 
     async def PreviewClearingPrice(
         self, request: pb.PreviewClearingPriceRequest, call: Call
@@ -310,6 +333,12 @@ def _check_safekeeping_account(advice: pb.DepositoryAdvice, parties: Parties, bo
     elif party.safekeeping_account:
         expected = f"instruction {one.id} expects {party.safekeeping_account}"
         raise invalid("SfkpgAcct", f"{stated!r}, but {expected}")
+
+
+def _declaration(
+    request: pb.DeclareDefaultRequest | pb.PreviewDefaultRequest,
+) -> pb.ClearingDefault:
+    return pb.ClearingDefault(**{field.name: value for field, value in request.ListFields()})
 
 
 def _summary(request: Any, books: Books) -> str:

@@ -26,6 +26,7 @@ from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import (
     Action,
     Cover,
+    DefaultCase,
     Effect,
     Exercise,
     FixingSource,
@@ -84,8 +85,10 @@ class Books:
         exercises: those that the engine has yet to answer, by request id.
         engine_rules: the rules version of each shard, from version 10 on.
         defaulted: the next step of each default, and the successor's account.
+        ported: the account at a successor that has replaced each account of a customer.
+        to_forward: those of the replaced accounts in which something may have arrived.
         price_waits: why a "default", "fail" or "expiry" waits, by member, obligation or option.
-        close_outs_due: when to look again at a default that waits for a guard price to rest.
+        close_outs_due: when to look again at a default that waits for a price or for funds.
         ex_date_holds: from when the engine has been told to hold each instrument, in log time.
         last_trade_ids: by shard, since these books were loaded.
         booked_before: up to where each shard's events were in the books that these replace.
@@ -116,6 +119,9 @@ class Books:
         self.actions = Stored(db, "action", int, Action)
         self.covers = Stored(db, "cover", tuple[int, str], Cover)
         self.defaulted = Stored(db, "defaulted", int, tuple[str, int])
+        self.default_cases = Stored(db, "default_case", int, DefaultCase)
+        self.ported = Stored(db, "ported", int, int)
+        self.to_forward = Stored(db, "to_forward", int, int)
         self.accruals = Stored(db, "accrual", tuple[str, int, str], int)
         self.volumes = Stored(db, "volume", tuple[int, str], int)
         self.tiers = Stored(db, "tier", int, int)

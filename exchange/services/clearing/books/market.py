@@ -32,6 +32,7 @@ class Market:
         former_guards: the guard prices from which the market has led to the anchor, oldest first.
         auctions: the price of its last closing auction, and the last trade before that.
         perpetuals: the engine's last mark of each perpetual; 0 before the first.
+        lapsed: the perpetuals whose index is stale.
         former: the terms that each change replaced.
         pairs: the oldest pair of each base asset.
         money: base assets in which amounts were booked before their first pair. They are no coins.
@@ -52,6 +53,7 @@ class Market:
         self.former_guards = Stored(db, "former_guards", int, tuple[StatedPrice, ...])
         self.auctions = Stored(db, "auction", int, StatedPrice)
         self.perpetuals = Stored(db, "perpetual", int, int)
+        self.lapsed = Stored(db, "lapsed", int, int)
         self.members = Stored(db, "member", int, str)
         self.accounts = Stored(db, "account", int, Account)
         self.account_types = Stored(db, "account_type", int, int)

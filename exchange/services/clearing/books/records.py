@@ -214,6 +214,38 @@ class Cover(msgspec.Struct):
     is_overdue: bool = False
 
 
+class Claim(msgspec.Struct):
+    """What a layer of the waterfall has paid and not got back, by member; 0 is the house."""
+
+    layer: str
+    currency: str
+    amounts: dict[int, int]
+
+
+class DefaultCase(msgspec.Struct):
+    """A member's default.
+
+    Attributes:
+        prices, rates: as stated on `date`, by instrument and by BASE/QUOTE.
+        accounts: its own when it was declared. They stay so, even if it attaches an investor.
+        opened: the new account of each customer that has yet to move.
+        unvalued: the new accounts of each customer whose deficit is still to be found.
+        claims: what the defaulter owes, oldest first.
+        is_recovery: the next run of the waterfall only uses money that has come in since.
+        is_settled: it owes nothing, so its money is its own again.
+    """
+
+    date: str = ""
+    prices: dict[int, int] = {}
+    rates: dict[str, int] = {}
+    accounts: list[int] = []
+    opened: dict[int, int] = {}
+    unvalued: list[list[int]] = []
+    claims: list[Claim] = []
+    is_recovery: bool = False
+    is_settled: bool = False
+
+
 class TradeRow(NamedTuple):
     """A cleared trade. `worth` is its value in `currency`; "" is the instrument's at that time.
 

@@ -51,6 +51,9 @@ def note_margin(books: Books, shard: int, event: MarginTermsChanged | MarkChange
     elif (key := book_id(books, shard, event.mark.instrument_id)) in books.market.perpetuals:
         if event.until_ts_ns:
             books.market.perpetuals.put(key, event.mark.mark_price)
+            books.market.lapsed.drop(key)
+        else:
+            books.market.lapsed.put(key, 1)
     elif event.until_ts_ns:
         books.market.supplied.put(key, event)
     else:

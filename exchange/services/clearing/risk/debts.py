@@ -18,6 +18,7 @@ def debt_alarms(books: Books) -> dict[str, str]:
     """The text of each alarm; "" clears it."""
     market = books.market
     closed = (member for member, (step, _) in books.defaulted.items() if step == "done")
+    closed = (member for member in closed if ("default", member) not in books.price_waits)
     defaulted = {account for member in closed for account in market.accounts_of[member]}
     found: dict[str, list[str]] = {name: [] for name in _ALARMS}
     tables = books.settled, books.pending

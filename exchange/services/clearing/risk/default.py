@@ -1,19 +1,15 @@
-"""Close out a defaulter and spread its loss over the waterfall."""
+"""Replay a default that a release up to 0.3.0 has logged. New ones run in `defaults`.
+
+A rebuild must give the commands that were sent then, so nothing here may change.
+"""
 
 from __future__ import annotations
-
-from collections.abc import Iterator
-from functools import partial
-from math import ceil
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass
-from exchange.model.market.instrument import Instrument
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import apportion
-from exchange.services.clearing.assets.exercises import contract_size
-from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import Cover, House, Leg
 from exchange.services.clearing.risk.margin import run_calls
@@ -38,9 +34,6 @@ def declare(books: Books, request: pb.DeclareDefaultRequest) -> Plan:
         summary = f"{request.member} is in default; {request.successor} takes over its positions"
         if any(account in accounts for account, _ in books.perpetual_costs):
             summary += ", except perpetuals, which stay open on their own margin"
-        doubts = (valuation_price.doubt(books, *held) for held in _priced(books, member))
-        if why := next(filter(None, doubts), ""):
-            summary += f", but not yet: the close-out waits, as {why}; see `exctl clearing status`"
         return summary
 
     return apply
@@ -53,7 +46,7 @@ def advance(books: Books) -> None:
     known before the loss is.
     """
     for member, (step, successor) in sorted(books.defaulted.items()):
-        if step == "close-out" and _is_idle(books) and _has_prices(books, member):
+        if step == "close-out" and _is_idle(books):
             _close_out(books, member, successor)
             books.defaulted.put(member, ("waterfall", successor))
         if books.defaulted[member][0] == "waterfall" and _is_idle(books):
@@ -62,80 +55,29 @@ def advance(books: Books) -> None:
             run_calls(books)
 
 
-def fall_due(books: Books) -> None:
-    """Try again the close-outs that have waited for a guard price to reach the market."""
-    if due := [member for member, at_ns in books.close_outs_due.items() if at_ns <= books.now_ns]:
-        books.close_outs_due.drop(*due)
-        advance(books)
-
-
 def _is_idle(books: Books) -> bool:
     return all(effect.error for effect in books.effects.values())
 
 
-def _has_prices(books: Books, member: int) -> bool:
-    """Whether all that a defaulter holds has a trustworthy price. If not, note why it waits."""
-    for instrument, qty in _priced(books, member):
-        why = valuation_price.doubt(books, instrument, qty)
-        rests_ns = books.market.moving_until.get(instrument.instrument_id, 0)
-        guard = valuation_price.valuation_of(books, instrument.instrument_id)
-        if qty and not why and rests_ns > books.now_ns:
-            why = f"the price of {instrument.symbol} is still following the market"
-            books.close_outs_due.put(member, rests_ns)
-        elif why and guard.price and not (guard.is_stale or guard.withheld_price):
-            # Trades may return to the guard price, which no event reports.
-            books.close_outs_due.put(member, books.now_ns + valuation_price.GUARD_REST_NS)
-        if why:
-            books.price_waits.put(
-                ("default", member),
-                f"the close-out of {books.market.members[member]} waits, as {why}; state it with "
-                f"`exctl marks set {instrument.symbol} --mark PRICE --valid 1h`, "
-                "and --clear it afterwards",
-            )
-            return False
-    books.price_waits.drop(("default", member))
-    return True
-
-
-def _priced(books: Books, member: int) -> Iterator[tuple[Instrument, int]]:
-    """The instruments whose prices a close-out uses, and for which quantities."""
-    market = books.market
-    for account, unit in books.totals(market.accounts_of[member]):
-        amount, security, seen = abs(books.free_total(account, unit)), market.security(unit), set()
-        if security and security.instrument_id not in market.perpetuals:
-            yield security, amount
-            if asset := market.instruments.get(security.option.underlying_id):
-                yield asset, ceil(amount * contract_size(security, asset))
-        coin = unit
-        while coin in market.pairs and coin not in seen:
-            seen.add(coin)
-            pair = market.instruments[market.pairs[coin]]
-            qty = amount // pair.base_scale
-            yield pair, qty
-            coin, amount = pair.currency, qty * valuation_price.unit_value(books, pair)
-
-
 def _close_out(books: Books, member: int, successor: int) -> None:
-    market, legs, value = books.market, [], partial(valuation_price.unit_value, books)
+    market, legs = books.market, []
     for one in books.obligations.ordered():
         if one.member == member:
             instrument, qty = market.instruments[one.instrument], one.qty
             settle(books, one, "replaced")
-            defer(books, instrument, one.date, successor, (qty, -qty * value(instrument)))
+            defer(
+                books, instrument, one.date, successor, (qty, -qty * market.unit_value(instrument))
+            )
     for account, unit in books.totals(market.accounts_of[member]):
         amount, security = books.free_total(account, unit), market.security(unit)
         if security and security.instrument_id in market.perpetuals:  # not transferable (R18.1)
             continue
         if security:
-            sale = purchase(
-                security,
-                {account: -amount, successor: amount},
-                valuation_price.price_of(books, security),
-            )
+            sale = purchase(security, {account: -amount, successor: amount}, market.mark(security))
             is_future = security.asset_class == AssetClass.FUTURE
             legs += [leg for leg in sale if leg.unit == unit or not is_future]
         elif unit in market.pairs:
-            currency, rate = market.rate(unit, through_money=True, value=value)
+            currency, rate = market.rate(unit, through_money=True)
             for party, bought in ((account, -amount), (successor, amount)):
                 legs += [Leg(party, unit, bought), Leg(party, currency, -round(bought * rate))]
     books.post("close-out", market.members[member], legs)

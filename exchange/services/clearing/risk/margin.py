@@ -148,6 +148,8 @@ def post_collateral(books: Books, request: pb.PostCollateralRequest) -> Plan:
         most = min(books.free_settled(account, currency), books.free_total(account, currency))
         if purpose == "margin" and amount < 0:
             returnable -= books.rounded(currency, exposures(books).get(key, Exposure()).requirement)
+    if amount < 0 and (case := books.default_cases.get(key[0])) and not case.is_settled:
+        raise fields.refused(f"{request.member} gets no collateral back until its default is paid")
     limit = max(most if amount > 0 else returnable, 0)
     if not 0 < abs(amount) <= limit:
         raise fields.refused(f"cannot move {request.amount} {currency}: {text(limit)} is available")

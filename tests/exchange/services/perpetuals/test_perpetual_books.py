@@ -106,18 +106,6 @@ async def test_a_later_bust_restates_the_position_and_retiring_closes_it(tmp_pat
         assert await desk.balances("alice") == {"USD": "130"}
 
 
-async def test_a_default_takes_only_the_margin_that_positions_can_spare(tmp_path):
-    async with open_desk(tmp_path) as desk:
-        await opened(desk)
-        legs = [{"member": "bob", "amount": "-950"}, {"amount": "950"}]
-        debt = [leg | {"asset": "USD"} for leg in legs]
-        await desk.admin.transfer(debt, "loss", allow_overdraft=True)
-        await desk.do("PostCollateral", purpose="capital", currency="USD", amount="500")
-        assert "except perp" in await desk.do("DeclareDefault", member="bob", successor="mm1")
-        assert "bob 50" in await desk.entries("default")
-        assert await desk.balances("bob") == {PERP: "-10", "USD": "100"}
-
-
 @pytest.mark.slow
 async def test_books_that_start_from_the_engines_balances(tmp_path):
     async with open_desk(tmp_path) as desk:

@@ -1,0 +1,1 @@
+"""A default in the books: close-out, porting of customers, waterfall and recoveries."""

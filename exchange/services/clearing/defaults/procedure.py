@@ -1,0 +1,209 @@
+"""The steps of a default. Each starts once the engine has applied the commands of the last.
+
+prices    wait for trustworthy prices, then have the successor's funds checked
+funds     wait for that check, or after a failed one for a reason to repeat it
+transfer  open the customers' accounts and check again; or port them, and close out
+gather    bring the defaulter's cash from all shards to the home shard
+cover     run the waterfall
+done      while the defaulter owes, money that reaches it leads back to `gather`
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.errors import invalid
+from exchange.model.event import AccountChanged, Event
+from exchange.model.money.perpetual import MarginMoved
+from exchange.model.money.risk_event import AccountLimitsChanged, CashAdjusted, PositionAdjusted
+from exchange.model.units import NS_PER_S
+from exchange.model.venue.findings import some_of
+from exchange.services.clearing import fields
+from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
+from exchange.services.clearing.defaults import porting, prices
+from exchange.services.clearing.defaults.close_out import close_out, has_positions
+from exchange.services.clearing.defaults.parties import house_accounts, reason_of
+from exchange.services.clearing.defaults.waterfall import Waterfall
+from exchange.services.clearing.risk import default
+from exchange.services.clearing.risk.margin import run_calls
+
+RECHECK_NS = 60 * NS_PER_S
+_WAITING = frozenset({"prices", "funds"})
+
+
+def declare(books: Books, request: pb.ClearingDefault) -> Plan:
+    """Check a declaration. A repeat replaces the successor, prices and rates."""
+    market = books.market
+    member, successor = map(market.member, (request.member, request.successor))
+    step, former = books.defaulted.get(member, ("done", 0))
+    reason, account = reason_of(books, member), market.accounts_of[successor][0]
+    if step not in {*_WAITING, "done"} or any(x.reason == reason for x in books.effects.values()):
+        raise fields.refused(
+            f"{request.member} is already being closed out; see `exctl clearing status`"
+        )
+    if successor == member or successor in books.defaulted:
+        raise invalid("successor", f"{request.successor} must be a surviving member")
+    if not (own := house_accounts(books, member)):
+        raise invalid("member", f"{request.member} has only the venue's and customers' accounts")
+    stated = prices.parse_prices(books, request.prices), prices.parse_rates(request.rates)
+
+    def apply() -> str:
+        case = books.default_cases.put(member, books.default_cases.get(member, DefaultCase()))
+        case.accounts, (case.prices, case.rates) = own, stated
+        case.date, case.is_recovery, case.is_settled = books.head.date, False, False
+        if former != account:
+            case.opened = {}
+        books.defaulted.put(member, ("prices", account))
+        books.command("suspend", reason, member=request.member)
+        summary = f"{request.member} is in default; {request.successor} takes over its positions"
+        if why := prices.doubt(books, member)[0]:
+            summary += f", but not yet: the close-out waits, as {why}"
+        return summary
+
+    return apply
+
+
+def follow(books: Books, events: Iterable[Event], effect: Effect | None) -> bool:
+    """Note what a command, which may be an `effect`, means for defaults. True = `advance`."""
+    touched = set()
+    for event in events:
+        if isinstance(event, AccountChanged) and effect and effect.action == "open_account":
+            porting.note_opened(books, effect.arguments["old"], event.account.account_id)
+        elif isinstance(event, CashAdjusted | PositionAdjusted | MarginMoved):
+            touched.add(event.account_id)
+        elif isinstance(event, AccountLimitsChanged):
+            touched.add(event.limits.account_id)
+    if not touched:
+        return False
+    for key in touched & books.ported.keys():
+        books.to_forward.put(key, 1)
+    members = {books.market.accounts[key].member_id for key in touched if key}
+    for member, case in books.default_cases.items():
+        step, successor = books.defaulted[member]
+        if step == "funds" and successor in touched and member in books.close_outs_due:
+            _go(books, member, "prices")
+        is_news = member in members and not (effect and effect.reason.startswith("default "))
+        if step == "done" and is_news and not case.is_settled:
+            books.default_cases.put(member, case).is_recovery = True
+            _go(books, member, "gather")
+    return True
+
+
+def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> None:
+    """Apply what a command has read from the engines."""
+    if effect.action == "check_successor":
+        member = effect.arguments["member"]
+        if outcome.shortfall:
+            _wait(books, member, outcome.shortfall, books.now_ns + RECHECK_NS)
+        else:
+            _go(books, member, "transfer")
+    elif effect.action == "find_cash":
+        account, shard = effect.arguments["account"], effect.arguments["shard"]
+        for to, sign in ((shard, -1), (0, 1)):
+            legs = [Leg(account, unit, sign * int(n)) for unit, n in sorted(outcome.cash.items())]
+            books.transfer(effect.reason, legs, shard=to, is_funded=True)
+
+
+def fall_due(books: Books) -> None:
+    """Try again the close-outs whose wait has run out."""
+    if due := [member for member, at_ns in books.close_outs_due.items() if at_ns <= books.now_ns]:
+        for member in due:
+            _go(books, member, "prices")
+        advance(books)
+
+
+def advance(books: Books) -> None:
+    """Take all steps that can be taken. Running defaults go first, as they use up funds."""
+    default.advance(books)
+    if books.to_forward and all(effect.error for effect in books.effects.values()):
+        porting.forward(books, sorted(books.to_forward), DefaultCase())
+        books.to_forward.drop(*books.to_forward)
+    for member in sorted(books.default_cases, key=lambda x: (books.defaulted[x][0] in _WAITING, x)):
+        taken = ""
+        while (step := books.defaulted[member][0]) != taken and step in _STEPS:
+            if _is_idle(books, member):
+                _STEPS[step](books, member)
+            taken = step
+
+
+def rate_wait(member: str, missing: set[str]) -> str:
+    """What to do about rates that the waterfall lacks."""
+    return (
+        f"the waterfall of {member} waits for a rate of {some_of(missing)}; repeat "
+        f"`exctl clearing default` with --rate {min(missing)}=RATE"
+    )
+
+
+def _is_idle(books: Books, member: int) -> bool:
+    """A refused command holds up only its own default."""
+    own = reason_of(books, member), f"close-out {books.market.members[member]}"
+    return all(effect.error and effect.reason not in own for effect in books.effects.values())
+
+
+def _go(books: Books, member: int, step: str) -> None:
+    books.defaulted.put(member, (step, books.defaulted[member][1]))
+    books.close_outs_due.drop(member)
+
+
+def _wait(books: Books, member: int, why: str, due_ns: int) -> None:
+    name = books.market.members[member]
+    books.price_waits.put(("default", member), f"the close-out of {name} waits, as {why}")
+    if due_ns:
+        books.close_outs_due.put(member, due_ns)
+
+
+def _can_start(books: Books, member: int) -> bool:
+    why, due_ns = prices.doubt(books, member)
+    if books.market.accounts[books.defaulted[member][1]].member_id in books.defaulted:
+        why = "its successor is in default; name another with `exctl clearing default`"
+    if why:
+        _go(books, member, "prices")
+        _wait(books, member, why, due_ns)
+    return not why
+
+
+def _check(books: Books, member: int) -> None:
+    if _can_start(books, member):
+        books.command("check_successor", reason_of(books, member), member=member)
+        _go(books, member, "funds")
+
+
+def _transfer(books: Books, member: int) -> None:
+    if not _can_start(books, member):
+        return
+    books.price_waits.drop(("default", member))
+    if porting.open_accounts(books, member):
+        _go(books, member, "prices")
+        return
+    porting.port(books, member)
+    close_out(books, member)
+    if books.shards:
+        books.command("spread_margin", reason_of(books, member), account=books.defaulted[member][1])
+    _go(books, member, "gather")
+
+
+def _gather(books: Books, member: int) -> None:
+    if not books.default_cases[member].is_recovery and has_positions(books, member):
+        _go(books, member, "prices")  # a liquidation or bust has crossed the close-out
+        return
+    for shard in sorted(filter(None, books.shards.values())):
+        for account in house_accounts(books, member):
+            books.command("find_cash", reason_of(books, member), account=account, shard=shard)
+    _go(books, member, "cover")
+
+
+def _cover(books: Books, member: int) -> None:
+    waterfall, name = Waterfall(books, member), books.market.members[member]
+    waterfall.use_own_money()
+    waterfall.charge_others()
+    if waterfall.missing:
+        books.price_waits.put(("default", member), rate_wait(name, waterfall.missing))
+    elif not books.default_cases[member].unvalued:
+        books.price_waits.drop(("default", member))
+    _go(books, member, "done")
+    run_calls(books)
+
+
+_STEPS = {"prices": _check, "transfer": _transfer, "gather": _gather, "cover": _cover}

@@ -1,0 +1,1 @@
+"""The parts of a default that call the engines: preview, funds check and transfers."""

@@ -1,0 +1,105 @@
+"""Give a ported customer the same access to its new account, under the same controls."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
+
+from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest
+from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
+from exchange.api.v1.risk_service_pb2 import GetRiskSettingsRequest
+from exchange.client import kill_target, new_id
+from exchange.client.errors import ignoring
+from exchange.model.enums import KillScope, Standing
+from exchange.model.store.namespaces import GATES, SUB_ACCOUNTS
+from exchange.rpc.access.kyc_status import APPROVED, SUSPENDED, Gate, kyc_status
+from exchange.rpc.access.sub_accounts import sub_accounts
+from exchange.services.clearing.amounts import text
+from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.succession.account_view import perpetual_terms, read
+
+
+async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
+    """Copy limits, stops, restrictions, withdrawal holds and leverage."""
+    ctx, market = keeper.ctx, keeper.market
+    client, former = ctx.client, tuple(owner(market, old).values())
+    member, name = owner(market, new).values()
+    await ctx.sync()
+    if ctx.is_sharded:
+        await client.await_copies()
+    (held,) = await ctx.home.client.portfolios(*former)
+    with ignoring("NO_CHANGE"):
+        limits = held.own_limits if held.HasField("own_limits") else held.limits
+        await client.set_account_limits(member, name, limits)
+    await _copy_stops(keeper, old, new, reason)
+    for row in (await client.whole(GetRiskSettingsRequest(restricted_account_id=old))).restrictions:
+        if (row.member, row.account) == former:
+            row.member, row.account = member, name
+            with ignoring("ALREADY_RESTRICTED"):
+                await client.add_restriction(row, reason)
+    for status in await ctx.home.client.runaway_limits(*former):
+        if status.limits.account == former[1]:
+            status.limits.member, status.limits.account = member, name
+            with ignoring("NO_CHANGE"):
+                await client.set_runaway_limits(status.limits)
+    holds = await keeper.look(
+        lambda books: [
+            (shard, unit, manual)
+            for shard in ctx.shards
+            for (key, unit), (_, manual) in books.holds_on(shard.number).items()
+            if key == old and manual
+        ]
+    )
+    for shard, unit, amount in holds:
+        await shard.client.set_withdrawal_hold(member, unit, text(amount), account=name)
+    for shard in ctx.shards:
+        terms = await perpetual_terms(shard, market)
+        for one in (await read(shard, market, old)).pools.positions:
+            if one.symbol in terms:
+                leverage = min(one.leverage, terms[one.symbol].tiers[0].max_leverage)
+                await shard.client.set_leverage(
+                    one.symbol, leverage, mode=one.mode, member=member, account=name
+                )
+
+
+async def _copy_stops(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
+    ctx, account = keeper.ctx, keeper.market.accounts[old]
+    member, name = owner(keeper.market, new).values()
+    gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
+    if gate or kyc_status(ctx.records, new):
+        status = gate.status if gate else kyc_status(ctx.records, old) or APPROVED
+        await ctx.client.call(SetKycStatusRequest(member=member, account=name, status=status))
+    if account.standing == Standing.DISABLED and not (gate and gate.reopens):
+        with ignoring("NO_CHANGE"):
+            await ctx.client.update_account(member, name, Standing.DISABLED)
+    if account.reduce_only:
+        with ignoring("NO_CHANGE"):
+            await ctx.client.call(
+                UpdateAccountRequest(
+                    request_id=new_id(), member=member, account=name, reduce_only=True
+                )
+            )
+    was, main, now = (
+        ctx.directory.is_killed(KillScope.ACCOUNT, key) for key in (old, account.parent_id, new)
+    )
+    if was and not (main or now):
+        target = kill_target("account", member=member, account=name)
+        await ctx.client.engage_kill_switch(target, f"engaged before the {reason}")
+
+
+async def move_users(keeper: Bookkeeper, moves: Mapping[int, int]) -> None:
+    """Link the new sub-accounts, disable the old accounts, and attach investors to the new ones."""
+    ctx, market = keeper.ctx, keeper.market
+    former, member = (owner(market, key)["member"] for key in min(moves.items()))
+    names = {market.accounts[old].name: market.accounts[new].name for old, new in moves.items()}
+    await ctx.sync()
+    for old, new in names.items():
+        if subs := [names[x] for x in sub_accounts(ctx.records, former, old) if x in names]:
+            await ctx.put_record(SUB_ACCOUNTS, f"{member}/{new}", msgspec.json.encode(subs))
+        with ignoring("NO_CHANGE"):
+            await ctx.client.update_account(former, old, Standing.DISABLED)
+    for user in await ctx.client.list_users(member=former):
+        if account := names.get(user.account):
+            await ctx.client.update_user(user.name, role=user.role, member=member, account=account)

@@ -1,0 +1,96 @@
+"""What only the engines know of an account: its shards, costs, limits, orders and margin pools."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from exchange.api.v1 import perpetual_service_pb2 as perp
+from exchange.api.v1.risk_service_pb2 import Holding, Portfolio
+from exchange.model.market.instrument import Instrument
+from exchange.rpc.translate.money import cash_amount
+from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.views import owner
+from exchange.services.runtime import Shard
+
+
+class AccountView(NamedTuple):
+    """An account on one shard."""
+
+    portfolio: Portfolio
+    pools: perp.GetPerpetualAccountResponse
+
+    def positions(self, market: Market) -> Iterator[tuple[Instrument, Holding]]:
+        """The open ones."""
+        return ((market.instrument(x.symbol), x) for x in self.portfolio.holdings if x.qty)
+
+    def cash(self) -> dict[str, int]:
+        """The balances other than 0, without the margin of perpetuals."""
+        rows = self.portfolio.balances
+        return {x.currency: n for x in rows if (n := units(x.cash) - units(x.in_perpetuals))}
+
+    def settings(self, symbol: str) -> perp.PerpetualPosition:
+        """In a perpetual; empty if it has the defaults."""
+        found = (one for one in self.pools.positions if one.symbol == symbol)
+        return next(found, perp.PerpetualPosition())
+
+
+async def read(shard: Shard, market: Market, account: int) -> AccountView:
+    """Raises ClientError."""
+    if shard.is_down:
+        raise shard.outage()
+    member, name = owner(market, account).values()
+    (portfolio,) = await shard.client.portfolios(member, name)
+    if not market.perpetuals:
+        return AccountView(portfolio, perp.GetPerpetualAccountResponse())
+    return AccountView(portfolio, await shard.client.perpetual_account(name, member=member))
+
+
+def units(shown: str) -> int:
+    """An amount of the API in cash units."""
+    return cash_amount(shown, "amount")
+
+
+def gain(future: Instrument, held: Holding, price: int) -> int:
+    """What closing a position at a price realises."""
+    return held.qty * price * future.cash_scale - units(held.cost)
+
+
+class Margin(NamedTuple):
+    """The cash that an account must add to a pool, and whether its position would be too large."""
+
+    cash: int
+    is_above_tier: bool
+
+
+async def perpetual_terms(shard: Shard, market: Market) -> dict[str, perp.PerpetualTerms]:
+    """By symbol."""
+    listed = await shard.client.perpetuals() if market.perpetuals else []
+    return {one.terms.symbol: one.terms for one in listed}
+
+
+def margins(
+    market: Market,
+    view: AccountView,
+    terms: Mapping[str, perp.PerpetualTerms],
+    bought: Mapping[int, tuple[int, int]],
+) -> dict[int, Margin]:
+    """R18.6 for a quantity and price per perpetual: initial margin and open loss."""
+    found, spare = {}, {one.currency: units(one.available) for one in view.pools.wallets}
+    for key, (qty, price) in sorted(bought.items()):
+        listed = market.instruments[key]
+        own, contract, mark = (
+            view.settings(listed.symbol),
+            terms[listed.symbol],
+            market.mark(listed),
+        )
+        leverage, before = own.leverage or contract.default_leverage, units(own.notional)
+        after = abs(before + qty * mark * listed.cash_scale)
+        more = -((abs(before) - after) // leverage)
+        needed = max(more + max(qty * (price - mark), 0) * listed.cash_scale, 0)
+        if own.mode != perp.MARGIN_MODE_ISOLATED and listed.currency in spare:
+            spare[listed.currency] -= (used := min(needed, spare[listed.currency]))
+            needed -= used
+        caps = (units(x.notional_cap) for x in contract.tiers if x.max_leverage >= leverage)
+        found[key] = Margin(needed, after > max([abs(before), *caps]))
+    return found

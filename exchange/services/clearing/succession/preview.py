@@ -1,0 +1,219 @@
+"""Run a default on a copy of the books, to see who would pay and whether the successor can."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from functools import partial
+from typing import Any, NamedTuple
+
+import sqlalchemy as sa
+
+from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.api.v1.common_pb2 import Order
+from exchange.api.v1.perpetual_service_pb2 import PerpetualTerms
+from exchange.model.enums import AssetClass
+from exchange.model.market.far_price import FAR_PERCENT, distance_text, is_far
+from exchange.model.money.risk import AccountType
+from exchange.model.notation.price_scale import PriceScale
+from exchange.model.venue.findings import some_of
+from exchange.rpc.translate.risk import account_limits_of
+from exchange.services.clearing.amounts import ONE, text
+from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books.history import History
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import DefaultCase, Leg
+from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.defaults import parties, porting, prices, procedure
+from exchange.services.clearing.defaults.close_out import close_out
+from exchange.services.clearing.defaults.waterfall import Waterfall
+from exchange.services.clearing.succession import account_view
+from exchange.services.clearing.succession.account_view import AccountView, gain, units
+from exchange.services.clearing.succession.successor import lacking, unfit_for_cash
+
+LISTED_MAX = 1_000
+SUMMARY_LINES = 20
+
+
+class _OnShard(NamedTuple):
+    views: dict[int, AccountView]
+    terms: dict[str, PerpetualTerms]
+    orders: list[Order]
+
+
+class _Unwritten(History):
+    def add(self, table: sa.TableClause, *row: Any) -> None:
+        """Keep no row of a trial."""
+
+
+async def preview(
+    keeper: Bookkeeper, member: str, request: pb.ClearingDefault | None = None
+) -> pb.PreviewDefaultResponse:
+    """Of a new declaration, or without one of a running default. Raises ClientFault."""
+    await keeper.sync()
+    market, shards = keeper.market, []
+    successor, others = await keeper.look(partial(_accounts, member, request))
+    firm, name = owner(market, successor).values()
+    down = some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
+    for shard in () if down else keeper.ctx.shards:
+        views = {key: await account_view.read(shard, market, key) for key in (successor, *others)}
+        orders = await shard.client.list_orders(live_only=True, member=firm, account=name)
+        shards.append(_OnShard(views, await account_view.perpetual_terms(shard, market), orders))
+
+    def run(books: Books) -> pb.PreviewDefaultResponse:
+        copy = Books(books.history.db, {}, books.shards)
+        copy.history, copy.now_ns = _Unwritten(books.history.db), books.now_ns
+        if request:
+            procedure.declare(copy, request)()
+        trial = _Trial(copy, market.member(member), shards)
+        answer = trial.describe()
+        if down:
+            answer.notes.append(f"the loss is unknown and the close-out waits, as {down}")
+            answer.shortfall = "" if request else down
+        else:
+            trial.run()
+        answer.summary = _summary(answer, member, firm)
+        return answer
+
+    return await keeper.look(run)
+
+
+def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tuple[int, list[int]]:
+    """The successor's account, and those of the defaulter that have futures or a wallet."""
+    market, member = books.market, books.market.member(name)
+    own = parties.house_accounts(books, member)
+    found = {key for key, _ in books.in_perpetuals}.intersection(own)
+    for key, unit in parties.holdings(books, own + parties.unported(books, member)):
+        if (security := market.security(unit)) and security.asset_class == AssetClass.FUTURE:
+            found.add(key)
+    successor = market.account(request.successor) if request else books.defaulted[member][1]
+    return successor, sorted(found)
+
+
+class _Trial:
+    """Takes the steps of `procedure` at once. Customers stay in their accounts."""
+
+    def __init__(self, books: Books, member: int, shards: list[_OnShard]) -> None:
+        self._books, self._member, self._shards = books, member, shards
+        self._case, self._successor = books.default_cases[member], books.defaulted[member][1]
+        self._prices = prices.Prices(books, self._case)
+        self._own = set(parties.house_accounts(books, member))
+        self._costs, self._margins = Counter[int](), Counter[str]()
+        self._faults: list[str] = []
+        self._answer = pb.PreviewDefaultResponse()
+        for shard in shards:
+            for listed, held in shard.views[self._successor].positions(books.market):
+                if listed.asset_class == AssetClass.FUTURE and listed.symbol not in shard.terms:
+                    self._costs[listed.instrument_id] += units(held.cost)
+
+    def run(self) -> None:
+        books, member, answer, successor = self._books, self._member, self._answer, self._successor
+        limits = account_limits_of(self._shards[0].views[successor].portfolio.limits, successor)
+        orders = [order for shard in self._shards for order in shard.orders]
+        before, unfit = (
+            lacking(books, limits, orders, self._costs),
+            unfit_for_cash(books, successor),
+        )
+        families = parties.families(books, member)
+        self._case.unvalued += [one for one in families if one[0] not in books.ported]
+        close_out(books, member)
+        for shard in self._shards:
+            self._book_futures(shard)
+        waterfall = Waterfall(books, member)
+        waterfall.use_own_money()
+        after = lacking(books, limits, orders, self._costs)
+        for unit in +self._margins:  # no account can borrow the margin of perpetuals
+            after["cash", unit] = max(after["cash", unit], -books.free_total(successor, unit))
+        for what, unit in sorted(after - before):
+            self._faults.append(f"lacks {text(after[what, unit])} {unit} of {what}")
+        unfit = unfit_for_cash(books, successor) - unfit
+        if unfit and limits.account_type == AccountType.CASH:
+            self._faults.append(f"needs a margin account for {some_of(unfit)}")
+        if self._faults:
+            answer.shortfall = (
+                f"the successor {parties.name_of(books.market, successor)} "
+                f"{some_of(self._faults)}; fund it, or name another with `exctl clearing default`"
+            )
+        waterfall.charge_others()
+        name = books.market.members[member]
+        if waterfall.missing:
+            answer.notes.append(procedure.rate_wait(name, waterfall.missing))
+        for layer, party, unit, amount in waterfall.shares:
+            answer.shares.add(layer=layer, party=party, currency=unit, amount=text(amount))
+        answer.notes.extend(parties.unpaid_withdrawals(books, member)[:SUMMARY_LINES])
+        if not waterfall.shares:
+            answer.notes.append("there is no loss")
+
+    def describe(self) -> pb.PreviewDefaultResponse:
+        books, member, answer, market = self._books, self._member, self._answer, self._books.market
+        for listed in (market.instruments[key] for key in prices.used(books, member)):
+            price = PriceScale.of(listed).text(self._prices.of(listed))
+            answer.prices.append(f"{listed.symbol}={price}")
+        answer.impact = some_of(list(filter(None, self._far_prices())))
+        if why := prices.doubt(books, member)[0]:
+            answer.notes.append(f"the close-out waits, as {why}")
+        names = {old: market.accounts[new].name for old, new in self._case.opened.items()}
+        names |= porting.new_names(books, member)
+        answer.customer_count = len(names)
+        for old, name in sorted(names.items())[:LISTED_MAX]:
+            answer.customers[market.accounts[old].name] = name
+        held = {unit for _, unit in parties.holdings(books, market.accounts_of[member])}
+        securities = filter(None, map(market.security, held))
+        if kept := [one.symbol for one in securities if not prices.can_move(books, one)]:
+            answer.notes.append(f"positions in {some_of(kept)} stay: they need rules version 11")
+        return answer
+
+    def _far_prices(self) -> Iterator[str]:
+        usual = prices.Prices(self._books, DefaultCase())
+        for key, price in self._case.prices.items():
+            listed = self._books.market.instruments[key]
+            yield distance_text(listed, "price", price, usual.of(listed))
+        for name, rate in self._case.rates.items():
+            if is_far(rate, known := round(usual.rate(*name.split("/")) * ONE), 0):
+                yield f"the rate {text(rate)} of {name} is over {FAR_PERCENT} % from {text(known)}"
+
+    def _book_futures(self, shard: _OnShard) -> None:
+        """Book what a shard would report after the close-out."""
+        books, market, bought = self._books, self._books.market, dict[int, tuple[int, int]]()
+        for account in shard.views.keys() - {self._successor}:
+            view, is_own, stays = shard.views[account], account in self._own, False
+            for listed, held in view.positions(market):
+                key, price = listed.instrument_id, self._prices.of(listed)
+                if key in market.perpetuals and not (is_own and prices.can_move(books, listed)):
+                    stays = True
+                elif listed.asset_class == AssetClass.FUTURE:
+                    leg = Leg(account, listed.currency, gain(listed, held, price))
+                    books.record("variation", listed.symbol, leg)
+                    if key in market.perpetuals:
+                        bought[key] = bought.get(key, (0, 0))[0] + held.qty, price
+                    elif is_own:
+                        self._costs[key] += held.qty * price * listed.cash_scale
+            for wallet in view.pools.wallets if is_own else ():
+                freed = [wallet.transferable] if stays else [wallet.balance, wallet.isolated_margin]
+                books.in_perpetuals.add((account, wallet.currency), -sum(map(units, freed)))
+        view = shard.views[self._successor]
+        for key, margin in account_view.margins(market, view, shard.terms, bought).items():
+            listed = market.instruments[key]
+            self._margins[listed.currency] += margin.cash
+            books.in_perpetuals.add((self._successor, listed.currency), margin.cash)
+            if margin.is_above_tier:
+                self._faults.append(f"would exceed the tier of its leverage in {listed.symbol}")
+
+
+def _summary(answer: pb.PreviewDefaultResponse, member: str, successor: str) -> str:
+    lines = [
+        f"{one.layer}{one.party and f' ({one.party})'} {one.amount} {one.currency}"
+        for one in answer.shares
+    ]
+    if more := lines[SUMMARY_LINES:]:
+        lines[SUMMARY_LINES:] = [f"{len(more)} more lines in `exctl clearing default --preview`"]
+    at = f" at {some_of(answer.prices)}" if answer.prices else ""
+    sentences = (
+        f"Declare {member} in default, and close it out to {successor}{at}",
+        answer.impact,
+        f"customer accounts that move: {answer.customer_count}" * bool(answer.customer_count),
+        "; ".join(lines),
+        *answer.notes,
+        answer.shortfall,
+    )
+    return " ".join(f"{one[0].upper()}{one[1:]}." for one in sentences if one)
