@@ -46,6 +46,9 @@ from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
 HANDOVER, HISTORY = "handover", "history"
+SUPERSEDED = b'{"id":"","previous":-1}'
+"""Under HANDOVER: after a rollback, 0.3.0 doubts every open withdrawal in its old store."""
+
 SCAN_S = 0.5
 ADDRESS_LOST = "its address was lost; request it again"
 
@@ -80,7 +83,7 @@ class Payouts:
         doubtful = update.filter_by(kind=WITHDRAWAL).values(state=UNKNOWN, is_approved=False)
         doubtful = doubtful.where(PAYMENTS.c.state.in_([PENDING, REVIEW, APPROVED]))
         if not has_forked:
-            doubtful = doubtful.filter_by(posted="")
+            doubtful = doubtful.filter_by(posted="").where(PAYMENTS.c.state != PENDING)
         owners = sa.select(PAYMENTS.c.account_id, PAYMENTS.c.member, PAYMENTS.c.account).distinct()
         lost = [
             row._asdict()
@@ -114,6 +117,9 @@ class Payouts:
         if is_held or terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
+        if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
+            version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)
+            await self._store.write(lambda db: self._store.save_mark(db, HANDOVER, version))
         sending = await self.books.change(payment, state=SENDING, note="", **changes)
         if sending.state != SENDING:
             raise sending.conflict("the log had a later step")

@@ -231,3 +231,7 @@ async def test_the_payments_of_a_released_store_are_posted_once(tmp_path, is_sta
         assert await posted(d, "USD") == [19_900, 19_890, 0]
         assert len(await postings(d)) == known + 200
         await d.reaches(key, "unknown" if is_stale else "approved")
+        if not is_stale:  # release 0.3.0 trusts a store only if `previous` is its own mark
+            await d.review(key, "claim")
+            mark = await d.admin.get_record("funding.mark", "handover")
+            assert json.loads(mark.value) == {"id": "", "previous": -1}
