@@ -18,11 +18,13 @@ def postgres(port=0, standby_of=""):
     """Yields the URL of an empty database, or of a standby that gets no later commits."""
     programs = program("initdb", *Path("/usr/lib/postgresql").glob("*/bin")).parent
     user = "nobody" if os.geteuid() == 0 else None  # the server does not run as root
+    # With subprocess's own `user`, gRPC's fork handlers run and may crash the child.
+    as_user = ["setpriv", "--reuid", user] if user else []
     with tempfile.TemporaryDirectory() as folder:
 
         def run(name, *arguments):
-            command = [programs / name, "-D", "data", *arguments]
-            subprocess.run(command, cwd=folder, user=user, check=True, stdout=subprocess.DEVNULL)
+            command = [*as_user, programs / name, "-D", "data", *arguments]
+            subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
 
         if user:
             shutil.chown(folder, user)
