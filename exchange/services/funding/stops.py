@@ -17,6 +17,9 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime import Context
 
+UNASSIGNED = "unassigned"
+"""In place of a custodian, for money that was booked by hand."""
+
 
 class Shortfall(msgspec.Struct, frozen=True):
     """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows."""
@@ -43,7 +46,10 @@ def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
     for key, record in records.items(SHORTFALLS):
         if (found := shortfall(records, key)) and not found.is_accepted:
             asset, _, rest = key.partition("/")
-            reason = f"custodian {rest.partition('/')[0]} lacks {cash_text(found.amount)} {asset}"
+            name, amount = rest.partition("/")[0], f"{cash_text(found.amount)} {asset}"
+            reason = f"custodian {name} lacks {amount}"
+            if name == UNASSIGNED:
+                reason = f"{amount} in custody:{name} was booked by hand and is at no custodian"
             yield pb.PayoutStop(target=asset, reason=reason, version=record.version)
 
 

@@ -14,7 +14,7 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.api.v1 import funding_service_pb2 as pb
-from exchange.api.v1.accounting_service_pb2 import ListHouseAccountsRequest
+from exchange.api.v1.accounting_service_pb2 import GetBalanceSheetRequest, ListHouseAccountsRequest
 from exchange.client import ClientError, InvalidRequestError
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import COSTS, PaymentPosting
@@ -36,7 +36,7 @@ from exchange.services.funding.reconciliation.verdict import (
     judge,
 )
 from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
-from exchange.services.funding.stops import Shortfall, asset_stops, shortfall
+from exchange.services.funding.stops import UNASSIGNED, Shortfall, asset_stops, shortfall
 from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
 from exchange.services.runtime.lookups import timestamp
 
@@ -68,7 +68,9 @@ class Reconciler:
                 found.append(row := pb.Reconciliation(asset=asset, custodian=name, source=LIVE))
                 async with self._running:
                     await self._ask(row, network, by_staff=by_staff)
-        return found
+        async with self._running:
+            answered = {row.asset for row in found if row.result != UNAVAILABLE}
+            return found + await self._check_unassigned(answered)
 
     async def check(self, statement: Sequence[pb.StatedBalance]) -> list[pb.Reconciliation]:
         """Reconcile with a statement. No result is kept unless every row is valid."""
@@ -79,9 +81,10 @@ class Reconciler:
         holdings, found = await self._holdings(), dict[str, pb.Reconciliation]()
         async with self._running:
             since_ns = await self._begin()
+            names = {name for _, name in (*holdings, *await self._booked())} - {UNASSIGNED}
             for number, stated in enumerate(statement, 1):
                 try:
-                    row = self._stated(stated, holdings)
+                    row = self._stated(stated, names)
                     if found.setdefault(_key(row), row) is not row:
                         raise invalid("asset", f"{row.asset} is listed twice; give one total")
                     if network := holdings.get((row.asset, row.custodian)):
@@ -133,11 +136,44 @@ class Reconciler:
         current = {(one.asset, one.custodian): one.network for one in terms if one}
         return {(one.asset, one.custodian): one.network for one in used} | current
 
-    def _stated(
-        self, stated: pb.StatedBalance, holdings: dict[tuple[str, str], str]
-    ) -> pb.Reconciliation:
+    async def _booked(self, asset: str = "", date: str = "") -> dict[tuple[str, str], int]:
+        """What the ledger has, by asset and custodian."""
+        ledger = await self._ctx.client.call(ListHouseAccountsRequest(asset=asset, date=date))
+        return {
+            (one.asset, one.name.removeprefix(CUSTODY)): cash_amount(one.amount, "books")
+            for one in ledger.balances
+            if one.name.startswith(CUSTODY)
+        }
+
+    async def _check_unassigned(self, assets: set[str]) -> list[pb.Reconciliation]:
+        """Money booked by hand, beyond the venue's own, would be paid out of others' deposits."""
+        assets = assets | {x.asset for x in await self.results() if x.custodian == UNASSIGNED}
+        booked, found = await self._booked() if assets else {}, []
+        equities: dict[str, int] = {}
+        if any(booked.get((asset, UNASSIGNED), 0) > 0 for asset in assets):
+            sheets = (await self._ctx.client.call(GetBalanceSheetRequest())).sheets
+            equities = {one.asset: cash_amount(one.equity, "equity") for one in sheets}
+        for asset in sorted(assets):
+            row = pb.Reconciliation(asset=asset, custodian=UNASSIGNED, source=LIVE, result=MATCHED)
+            if (amount := booked.get((asset, UNASSIGNED), 0)) <= 0:
+                await self._books.exclusively(partial(self._stop_or_resume, row, by_staff=False))
+                await self._books.store.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
+                continue
+            row.books, row.held, row.difference = cash_text(amount), "0", cash_text(-amount)
+            row.result, row.unexplained = SHORTFALL, row.difference
+            row.note = "booked by hand, and at no custodian"
+            if amount <= equities.get(asset, 0):
+                row.result, row.unexplained = EXPLAINED, "0"
+                row.note += "; the venue's equity covers it"
+            row.time.CopyFrom(timestamp(time.time_ns()))
+            await self._keep(row, by_staff=False)
+            found.append(row)
+        self.report()
+        return found
+
+    def _stated(self, stated: pb.StatedBalance, used: set[str]) -> pb.Reconciliation:
         terms = terms_of(self._ctx.records, stated.asset)
-        names = sorted({MANUAL, *self._custodians, *(name for _, name in holdings)})
+        names = sorted({MANUAL, *self._custodians, *used})
         return pb.Reconciliation(
             asset=terms.asset,
             custodian=one_of(stated.custodian or terms.custodian, names, "custodian"),
@@ -163,8 +199,8 @@ class Reconciler:
             return
         # A custodian that has never answered may be older than the instruction.
         earlier = RECONCILIATIONS.select().filter_by(key=_key(row))
-        if row.note and await self._books.store.rows(earlier):
-            self._silent[_key(row)] = row.note
+        if row.custodian in self._custodians and await self._books.store.rows(earlier):
+            self._silent[_key(row)] = row.note or f"{row.custodian} no longer reports {row.asset}"
         row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
 
     async def _balance(self, row: pb.Reconciliation, network: str) -> int | None:
@@ -185,12 +221,7 @@ class Reconciler:
 
     async def _compare(self, row: pb.Reconciliation, since_ns: int) -> None:
         books, name = self._books, row.custodian
-        ledger = await self._ctx.client.call(
-            ListHouseAccountsRequest(asset=row.asset, date=row.date)
-        )
-        booked = sum(
-            cash_amount(x.amount, "books") for x in ledger.balances if x.name == CUSTODY + name
-        )
+        booked = (await self._booked(row.asset, row.date)).get((row.asset, name), 0)
         flights = []
         if difference := cash_amount(row.held, "balance") - booked:
             custodian = self._custodians.get(name) if row.source == LIVE else None

@@ -12,7 +12,7 @@ from exchange.errors import OperatorFault
 from exchange.services.funding.reconciliation.statement import read_statement
 from exchange.services.funding.reconciliation.verdict import Flight, judge
 from tests.exchange.services.audit.rig import exctl
-from tests.exchange.services.funding.rig import ANN, funded, incoming
+from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.waiting import eventually
 
 
@@ -174,3 +174,27 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         await run("USD,700,")
         assert not alarms(d)
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
+
+
+async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+
+        async def results(**request):
+            found = (await d.staff("ReconcileCustody", **request)).results
+            return [(row.custodian, row.result, row.unexplained) for row in found]
+
+        await d.terms(deposit_fee="1")
+        await d.report(incoming("a", "10"))
+        d.wallet.received, vault = 10, ("vault", "matched", "0")
+        await d.admin.adjust_cash("alice", "ann", "BTC", "1", reason="goodwill")
+        assert await results(asset="BTC") == [vault, ("unassigned", "explained", "0")]
+        await d.admin.adjust_cash("alice", "ann", "BTC", "4", reason="play money")
+        assert await results(asset="BTC") == [vault, ("unassigned", "shortfall", "-5")]
+        await waits(d, key := await d.withdraw("0.6"))
+
+        move = {"source": "custody:unassigned", "target": "custody:cold", "reason": "found"}
+        await call(d.v.context("funding").client, "MoveHouseFunds", asset="BTC", amount="5", **move)
+        assert await results(asset="BTC") == [vault]
+        await d.reaches(key, "completed")
+        statement = [{"asset": "BTC", "balance": "4", "custodian": "cold"}]
+        assert await results(statement=statement) == [("cold", "shortfall", "-1")]
