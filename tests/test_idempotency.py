@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import time
+from functools import partial
 
 import aiohttp
 import pytest
+from msgspec.structs import replace
 
 from exchange.client import AsyncClient
 from exchange.rpc.catalogue import all_rpcs
@@ -67,6 +70,17 @@ def test_each_binance_call_that_takes_an_amount_takes_a_key():
     assert {x for x in moving if not takes[x] & {"client_tran_id", "withdraw_order_id"}} == set()
 
 
+async def open_isolated(v):
+    await v.trader.post("marginType", symbol=ETH, marginType="ISOLATED")
+    await v.dealer.limit("SELL", 1, 3000)
+    await v.trader.limit("BUY", 1, 3000)
+
+
+async def isolated_margin(v):
+    (position,) = await v.trader.get("/fapi/v3/positionRisk", symbol=ETH)
+    return float(position["isolatedWallet"])
+
+
 @pytest.mark.parametrize(("edition", "left"), [("0.4", 98_990), ("0.3", 98_980)])
 async def test_a_repeated_binance_transfer_moves_once(tmp_path, edition, left):
     async with futures_venue(tmp_path, edition=edition) as v:
@@ -79,13 +93,10 @@ async def test_a_repeated_binance_transfer_moves_once(tmp_path, edition, left):
             assert "tranId" in await trader.transfer(10, timestamp=now)
         assert float((await trader.balances())["USDT"][0]) == left
 
-        await trader.post("marginType", symbol=ETH, marginType="ISOLATED")
-        await v.dealer.limit("SELL", 1, 3000)
-        await trader.limit("BUY", 1, 3000)
+        await open_isolated(v)
         for _ in range(2):
             await trader.post("positionMargin", symbol=ETH, amount=50, type=1, clientTranId="b")
-        (position,) = await trader.get("/fapi/v3/positionRisk", symbol=ETH)
-        assert float(position["isolatedWallet"]) == 3000 / 5 + 50
+        assert await isolated_margin(v) == 3000 / 5 + 50
 
 
 async def test_a_resent_withdrawal_is_made_once_and_rest_routes_have_keys(tmp_path):
@@ -105,3 +116,30 @@ async def test_a_resent_withdrawal_is_made_once_and_rest_routes_have_keys(tmp_pa
         x for x in ROUTES if {"amount", "trade_id"} & {*getattr(x.takes, "__struct_fields__", ())}
     ]
     assert {x.key_field for x in moving if x.method == "POST"} == {"requestId"}
+
+
+@pytest.mark.slow
+async def test_an_answer_during_an_outage_names_the_key_to_repeat_with(tmp_path):
+    async with futures_venue(tmp_path) as v:
+        terms = {"member": "trader", "currency": "USDT", "amount": "5", "reason": "in"}
+        bearer = {"Authorization": f"Bearer {await v.user_token('rita', 'admin')}"}
+
+        async def adjust(**more):
+            answer = await v.trader.session.post(
+                "/api/v1/admin/cash", json=terms | more, headers=bearer
+            )
+            return await answer.json()
+
+        await v.caught_up()
+        await v.trader.transfer(1000)
+        await open_isolated(v)
+        add = partial(v.trader.post, "positionMargin", symbol=ETH, amount=50, type=1)
+        await v.stop_node()
+        rest, dialect = await asyncio.gather(adjust(), add())
+        await v.start_node(replace(v.node.config, listen=v.endpoint))
+        assert dialect["code"] == -1007
+        for _ in range(2):
+            await adjust(requestId=rest["requestId"])
+            await add(clientTranId=dialect["msg"].rpartition("=")[2])
+        assert float((await v.trader.balances())["USDT"][0]) == 99_005
+        assert await isolated_margin(v) == 650
