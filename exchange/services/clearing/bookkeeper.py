@@ -84,7 +84,7 @@ class Bookkeeper:
 
     async def look(self, work: Callable[[Books], T]) -> T:
         """Run `work`, which must change nothing, between two updates."""
-        return await self.store.write(lambda db: work(self._attached(db)))
+        return await self.store.write(lambda db: work(self._attached(db)), only_reads=True)
 
     async def sync(self) -> None:
         """Wait until the books show all that the primaries have acknowledged, where they are up."""

@@ -29,6 +29,7 @@ async def run(ctx: Context[Config]) -> None:
     couriers = Couriers(ctx)
     await ctx.lease()
     store = await ctx.open_store(MIGRATIONS, url=ctx.config.database, rewind=set_books_aside)
+    await store.guard()
     keeper = await Bookkeeper.start(ctx, store, couriers.channels)
     await keeper.rebuilt()
     couriers.start(keeper)

@@ -76,6 +76,7 @@ class Store:
         self._timeout_s = timeout_s
         self._writing_since: float | None = None
         self._writes: int | None = None
+        self._stored_writes = sa.select(STATE.c.seq).filter_by(service=f"{name}!writes")
         self._readers = ThreadPoolExecutor(READERS, f"{name}-reader")
         self._on_stored = on_stored or {0: lambda _: None}
         self.positions = dict.fromkeys(self._on_stored, Position())
@@ -134,10 +135,7 @@ class Store:
                 if db.dialect.name == "postgresql":
                     db.execution_options(isolation_level="REPEATABLE READ")
                     _set_patience(db, READ_TIMEOUTS * self._timeout_s)
-                if writes:
-                    count = sa.select(STATE.c.seq).filter_by(service=f"{self.name}!writes")
-                    if (db.scalar(count) or 0) < writes:
-                        raise StoreWentBack(self.name)
+                self._require_writes(db, writes)
                 return work(db)
 
         try:
@@ -153,8 +151,12 @@ class Store:
         work: Callable[[sa.Connection], T],
         *,
         position: Position | Mapping[int, Position] | None = None,
+        only_reads: bool = False,
     ) -> T:
-        """Run `work` in a transaction that also saves `position`, or those of some shards."""
+        """Run `work` in a transaction that also saves `position`, or those of some shards.
+
+        Work that `only_reads` takes its turn among the writes, and `guard` adds no write to it.
+        """
         reached = {0: position} if isinstance(position, Position) else dict(position or {})
 
         def run() -> T:
@@ -162,7 +164,11 @@ class Store:
             try:
                 with self.engine.begin() as db:
                     self.allow(db, 1)
-                    writes = self._count_write(db)
+                    writes = (
+                        self._require_writes(db, self._writes)
+                        if only_reads
+                        else self._count_write(db)
+                    )
                     for shard, to in reached.items():
                         self._advance(db, shard, to)
                     result = work(db)
@@ -266,6 +272,11 @@ class Store:
 
     def _unavailable(self, error: sa.exc.DBAPIError) -> StoreUnavailable:
         return StoreUnavailable(f"the {self.name} database is unavailable: {error.orig}")
+
+    def _require_writes(self, db: sa.Connection, writes: int | None) -> int | None:
+        if writes and (db.scalar(self._stored_writes) or 0) < writes:
+            raise StoreWentBack(self.name)
+        return writes
 
     def _count_write(self, db: sa.Connection) -> int | None:
         if self._writes is None:
