@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import csv
 import itertools
 import json
 import subprocess
+from contextlib import ExitStack
 from datetime import datetime
 
+import psycopg
 import pytest
+import sqlalchemy as sa
 from lxml import etree
 from msgspec.structs import replace
 from playwright.async_api import expect
 
+from cli.local.ports import free_port
 from exchange.model.enums import DayCount
 from exchange.model.market.instrument import BondTerms
 from exchange.services.clearing.assets.bonds import accrued_amount
@@ -22,7 +27,7 @@ from tests.conformance.postgres import postgres
 from tests.exchange.services.clearing.fortnight import calm_books, fortnight, stormy_books
 from tests.exchange.services.clearing.quarter import reconcile_quarter
 from tests.exchange.services.clearing.rig import confirmation, january, open_desk, status_advice
-from tests.exchange.services.clearing.test_accounting import earn_fees
+from tests.exchange.services.clearing.test_accounting import check_lost_commits, earn_fees
 from tests.exchange.services.funding.rig import call
 from tests.recorder import ABC
 from tests.web_rig import web_venue
@@ -73,6 +78,22 @@ def test_accrued_interest_agrees_with_quantlib_on_every_day():
 async def test_postgresql_under_kills_has_the_books_of_sqlite(tmp_path):
     with postgres() as url:
         assert await stormy_books(tmp_path / "storm", 3, 2, url) == await calm_books(tmp_path)
+
+
+async def test_a_lossy_postgres_failover_pays_no_move_twice(tmp_path, monkeypatch):
+    def fail_over():
+        with psycopg.connect(second) as db:  # blocks the loop, so the service sees no outage
+            db.execute("SELECT pg_promote()")
+        primary.close()
+
+    with ExitStack() as primary, ExitStack() as standby:
+        first, port = primary.enter_context(postgres()), free_port()
+        hosts = f"host=127.0.0.1:{sa.make_url(first).port}&host=127.0.0.1:{port}"
+        url = f"postgresql://lockstep@/postgres?{hosts}&target_session_attrs=read-write"
+        async with open_desk(tmp_path, config={"clearing": {"database": url}}) as desk:
+            await earn_fees(desk)
+            second = await asyncio.to_thread(standby.enter_context, postgres(port, first))
+            await check_lost_commits(desk, monkeypatch, fail_over)
 
 
 async def test_messages_are_valid_iso_20022(tmp_path):

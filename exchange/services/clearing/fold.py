@@ -320,7 +320,7 @@ class _Command:
             case ev.MemberChanged(member=member):
                 market.members.put(member.member_id, member.name)
             case ev.AccountChanged():
-                market.put_account(event.account)
+                own_accounts.follow_account(books, event.account)
             case risk.AccountLimitsChanged(limits=limits):
                 market.account_types.put(limits.account_id, limits.account_type)
             case ev.PhaseChanged():

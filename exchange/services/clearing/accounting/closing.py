@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import NamedTuple
 
 import msgspec
@@ -41,17 +42,18 @@ def valuation(books: Books, pools: Iterable[Pool] | None = None) -> Amounts:
     worth = Counter(general.unpaid)
     for table in (books.settled, books.pending):
         worth.update({k: x for k, x in table.items() if k[0] > 0 and not k[1].startswith("#")})
-    for pool in _pools(books) if pools is None else pools:
+    for pool in merged_pools(books) if pools is None else pools:
         worth[pool.account_id, pool.currency] += pool.claim
         entry[chart.BAD_DEBT, pool.currency] += pool.gain - pool.claim
         entry[chart.VARIATION, pool.currency] -= pool.gain
     entry.update({(chart.VARIATION, asset): gain for asset, gain in general.unrealised.items()})
+    failed = unsecured(books) if min(worth.values(), default=0) < 0 else ()
     for (account, asset), amount in worth.items():
         name = general.name_of(account)
         if name == chart.CUSTOMERS:
             entry[name, asset] -= general.unpaid.get((account, asset), 0)
             if amount < 0:
-                name = chart.BAD_DEBT if is_unsecured(books, account) else chart.LOANS
+                name = chart.BAD_DEBT if account in failed else chart.LOANS
         entry[name, asset] += amount
     entry.subtract({key: x for key, x in general.balances.items() if chart.is_valued(key[0])})
     for (_, asset), amount in list(entry.items()):
@@ -59,12 +61,20 @@ def valuation(books: Books, pools: Iterable[Pool] | None = None) -> Amounts:
     return entry
 
 
-def is_unsecured(books: Books, account: int) -> bool:
-    """Whether a debt of an account is one that the venue never agreed to, or has seen fail."""
-    kind, found = books.market.account_types.get(account), books.market.accounts.get(account)
-    if found is None or found.member_id in books.defaulted or kind == AccountType.CASH:
-        return True
-    return account in books.general.reversed
+def unsecured(books: Books) -> set[int]:
+    """The accounts whose debts the venue never agreed to, or has seen fail."""
+    holders = {
+        account
+        for account, unit in chain(books.settled, books.pending)
+        if (amount := books.total(account, unit)) > 0 or (amount and unit.startswith("#"))
+    }
+    found = set(books.general.reversed)
+    found.update(*(books.market.accounts_of[member] for member in books.defaulted))
+    return found.union(
+        account
+        for account, kind in books.market.account_types.items()
+        if kind == AccountType.CASH or (kind == AccountType.MARGIN and account not in holders)
+    )
 
 
 def now(books: Books, pools: Iterable[Pool] | None = None) -> Closing:
@@ -92,6 +102,10 @@ def end_day(books: Books) -> None:
         parts = (sorted((*k, x) for k, x in y.items()) for y in (general.balances, general.earned))
         books.history.add(CLOSINGS, books.head.date, json_text(StoredClosing(*parts)))
     general.end_day()
+    if general.reversed:
+        held = books.totals(list(general.reversed)).items()
+        owing = {key for (key, unit), x in held if x < 0 and not unit.startswith("#")}
+        general.reversed.drop(*general.reversed.keys() - owing)
 
 
 def at_end_of(books: Books, day: str) -> Closing | None:
@@ -103,7 +117,7 @@ def at_end_of(books: Books, day: str) -> Closing | None:
     return Closing(*(Counter({x[:2]: x[2] for x in y}) for y in (stored.balances, stored.earned)))
 
 
-def _pools(books: Books) -> Iterator[Pool]:
+def merged_pools(books: Books) -> Iterator[Pool]:
     """No event says how margin is divided, so an account's pools of a currency count as one."""
     market, gains = books.market, Counter(dict.fromkeys(books.in_perpetuals, 0))
     for (account, key), cost in books.perpetual_costs.items():

@@ -100,11 +100,12 @@ def require_funds(books: Books, move: Move) -> None:
         worth = books.total(target.account, asset)
         worth += books.general.unpaid.get((target.account, asset), 0)
         _require(move, -worth, f"{target.label} owes")
-        return
-    held = balances.get((source.name, asset), 0)
-    if source.account > 0:
-        held = books.free_total(source.account, asset)
-    _require(move, held, f"{source.label} has")
+        if target.account in closing.unsecured(books):  # the equity has already borne it
+            return
+    elif source.account > 0:
+        _require(move, books.free_total(source.account, asset), f"{source.label} has")
+    else:
+        _require(move, balances.get((source.name, asset), 0), f"{source.label} has")
     is_payable = target.name == chart.CUSTOMERS or target.name.startswith(chart.OWN)
     if is_payable and not source.name.startswith(chart.OWN):
         free = sum(

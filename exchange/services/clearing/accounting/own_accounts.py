@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from exchange.model.market.instrument import Account
+from exchange.services.clearing.accounting.closing import merged_pools
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.general_ledger import MOVE
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.views import owner
+
+
+def follow_account(books: Books, account: Account) -> None:
+    """Apply a change of an account. An independent one is always a customer's."""
+    with _reclassifying(books, account.account_id):
+        books.market.put_account(account)
 
 
 def follow_fund(books: Books, perpetual: int, account: int) -> None:
@@ -41,6 +49,9 @@ def _reclassifying(books: Books, *accounts: int) -> Iterator[None]:
             for (_, unit), amount in books.totals([account]).items():
                 if not unit.startswith("#"):
                     general.post(MOVE, unit, amount, debit=old, credit=new)
+            for pool in merged_pools(books):
+                if pool.account_id == account:
+                    general.post(MOVE, pool.currency, pool.claim, debit=old, credit=new)
             for (key, asset), amount in general.unpaid.items():
                 if key == account:
                     general.post(MOVE, asset, amount, debit=debit, credit=credit)

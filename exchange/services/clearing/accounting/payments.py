@@ -32,16 +32,24 @@ def cash_event(books: Books, event: CashAdjusted) -> Iterator[None]:
 
 def follow_postings(books: Books, record: StoredRecord) -> None:
     """Book what has changed since each payment's last posting."""
+    if record.version < books.cause[1]:  # a retried write, which may follow a later cash event
+        return
     postings = read_record(record.namespace, record.key, record.value, list[PaymentPosting])
-    if postings is None:
+    if postings is None or not all(map(_is_storable, postings)):
         books.skipped.append(
             f"the payment postings at seq {record.version} are damaged or from a newer release, "
             "and are missing from the balance sheet"
         )
-    for new in postings or ():
+        return
+    for new in postings:
         if (old := books.history.payment(new.id)) != new:
             with books.general.entry("network fee" if new.kind == COSTS else new.kind, new.id):
                 _restate(books, old, new)
+
+
+def _is_storable(one: PaymentPosting) -> bool:
+    words = one.id + one.kind + one.asset + one.custodian
+    return 0 <= one.account_id < 2**32 and "\0" not in words
 
 
 def _restate(books: Books, old: PaymentPosting | None, new: PaymentPosting) -> None:

@@ -57,7 +57,7 @@ class GeneralLedger:
         today: the day's totals by kind, account and asset.
         unrealised: the P&L of perpetuals in the last valuation, by asset.
         unpaid: withdrawals that are debited and not paid, by account id and asset.
-        reversed: the accounts that have had a deposit reversed.
+        reversed: the accounts that have had a deposit reversed, until a day ends without debt.
         funds: the insurance account of each perpetual.
         declared: the accounts that staff have declared the venue's own.
     """
@@ -85,6 +85,8 @@ class GeneralLedger:
         if account not in self._insuring and account not in self.declared:
             return chart.CUSTOMERS
         found = self._market.accounts[account]
+        if found.independent:
+            return chart.CUSTOMERS
         prefix = chart.INSURANCE if account in self._insuring else chart.OWN
         return f"{prefix}{self._market.members[found.member_id]}/{found.name}"
 

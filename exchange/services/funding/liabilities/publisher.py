@@ -167,7 +167,8 @@ def _add_cash(balances: Balances, engine: Engine, declared: set[str]) -> set[str
     for pool in margin_pools(engine):
         balances[pool.currency][owners[pool.account_id]] += pool.claim
     funds = set(insurance_accounts(engine).values())
-    return {owner for key, owner in owners.items() if key in funds or str(key) in declared}
+    shared = (x.account_id for x in engine.accounts() if not x.independent)
+    return {owners[key] for key in shared if key in funds or str(key) in declared}
 
 
 def _save_tree(db: sa.Connection, number: int, asset: str, owed: Counter[str]) -> Total:

@@ -12,14 +12,18 @@ import pytest
 
 from exchange.api.v1.asset_service_pb2 import BookPaymentRequest
 from exchange.client import ClientError
+from exchange.client.messages import AccountLimits
 from exchange.model.money.payments import PaymentPosting
 from exchange.model.store.namespaces import POSTINGS
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.amounts import ONE
+from exchange.services.runtime.hosting import runner
+from exchange.services.runtime.state.store_errors import StoreWentBack
 from tests import perpetual_rig as perp
 from tests.exchange.services.clearing.ledger_checks import check_ledger, sheet_of
 from tests.exchange.services.clearing.rig import lines, open_desk
 from tests.exchange.services.funding.rig import call
+from tests.exchange.services.funding.test_store_rewinds import answer
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -112,6 +116,76 @@ async def test_a_reversal_is_bad_debt_that_bars_paying_out_fees_and_is_written_o
     _, totals, income = await sheet_of(desk.admin, "USD", start_date="today")
     assert income == {"house:bad-debt": "8000", "house:write-offs": "-8000"}
     assert (totals["equity"], await desk.balances("alice")) == ("-7995", {})
+
+
+async def test_a_loan_is_no_bad_debt_after_a_repaid_reversal_and_is_not_written_off(desk):
+    await book(desk, "reversal D1", "-5")
+    await desk.cash("alice", "5")
+    await desk.go(10)
+    await desk.trade("alice bob 100 ABC 100")
+
+    assert (await sheet_of(desk.admin, "USD"))[0].get("due:customers") == "10000"
+    with pytest.raises(ClientError, match="can spare 0 USD"):
+        await move(desk.admin, "house:write-offs alice 10000")
+
+
+async def test_the_debt_of_a_margin_account_that_holds_nothing_is_bad(desk):
+    await desk.trade("alice bob 10 ABC 100")
+    await desk.trade("bob alice 10 ABC 95")
+    limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
+    await desk.admin.set_account_limits("alice", "alice", limits)
+    await desk.cash("alice", "70", "EUR")
+    assert (await sheet_of(desk.admin, "USD"))[0]["due:customers"] == "50"
+    leg = {"member": "alice", "account": "alice", "asset": "EUR", "amount": "-70"}
+    legs = [leg, {"asset": "EUR", "amount": "70"}]
+    await call(desk.admin, "Transfer", legs=legs, reason="r", allow_overdraft=True)
+
+    assert (await sheet_of(desk.admin, "USD"))[0].get("house:bad-debt") == "-50"
+    await move(desk.admin, "house:write-offs alice 50", reason="é" * 75)
+
+
+async def test_a_late_retry_of_a_posting_does_not_undo_the_debit_after_it(desk):
+    value = msgspec.json.encode([PaymentPosting("W1", "withdrawal", 1, "USD", "bank")])
+    await desk.cash("alice", "100")
+    await desk.admin.put_record(POSTINGS, "new", value, request_id="once")
+    await book(desk, "withdrawal W1", "-100")
+    await desk.admin.put_record(POSTINGS, "new", value, request_id="once")
+    assert (await sheet_of(desk.admin, "USD"))[1]["customers"] == "100"
+
+
+async def test_impossible_postings_are_skipped(desk):
+    for key, account in (("W1", -99), ("W2", 2**63), ("W\0", 1)):
+        posting = PaymentPosting(key, "withdrawal", account, "USD", "bank", -ONE)
+        await desk.admin.put_record(POSTINGS, "new", msgspec.json.encode([posting]))
+    assert not (await call(desk.admin, "GetBalanceSheet")).sheets
+
+
+async def check_lost_commits(desk, monkeypatch, lose):
+    """`lose` takes the database back to before a move and a day's end, under the service."""
+    monkeypatch.setattr(runner, "STANDBY_S", 0.01)
+    await move(desk.admin, "fees mm1 15", request_id="once")
+    await desk.go(10)
+    await desk.reconcile()
+    await asyncio.sleep(0.5)  # a later write would notice the loss before a read could
+    lose()
+
+    assert (await answer(lambda: sheet_of(desk.admin, "USD", start_date="today")))[2] == {}
+    assert await answer(lambda: move(desk.admin, "fees mm1 15", request_id="once"))
+    assert await desk.balances("mm1") == {"USD": "15"}
+    service = desk.venue.host.runners["clearing"]
+    assert isinstance(service.error, StoreWentBack)
+    service.error = None
+
+
+@pytest.mark.slow
+async def test_a_store_that_goes_back_gives_no_wrong_sheet_and_pays_no_move_twice(
+    desk, monkeypatch
+):
+    await earn_fees(desk)
+    file = desk.venue.context("clearing").data_dir / "store.sqlite"
+    with closing(sqlite3.connect(file)) as db, closing(sqlite3.connect(":memory:")) as image:
+        db.backup(image)
+        await check_lost_commits(desk, monkeypatch, lambda: image.backup(db))
 
 
 async def test_a_past_day_stays_as_it_closed_and_a_move_is_no_income(desk):
@@ -220,6 +294,33 @@ async def test_the_proof_equals_the_customer_line_also_while_a_pool_has_a_defici
         await perp.set_index(desk.admin, "100")
 
 
+async def test_an_unrealised_gain_changes_owner_without_income(desk):
+    await open_positions(desk)
+    await perp.set_index(desk.admin, "95")
+    await call(desk.admin, "SetOwnAccount", owner="bob")
+    held, _, income = await sheet_of(desk.admin, "USD")
+    assert (held["own:bob/bob"], income) == ("1050", {})
+
+    await perp.set_index(desk.admin, "93")
+    await call(desk.admin, "SetOwnAccount", owner="bob", remove=True)
+    assert (await sheet_of(desk.admin, "USD"))[2] == {"own:bob/bob": "20"}
+
+
+async def test_naming_an_independent_account_as_a_fund_leaves_it_a_customers(desk):
+    await open_positions(desk)
+    await desk.admin.create_account("mm1", "ann", independent=True)
+    await desk.admin.adjust_cash("mm1", "ann", "USD", "500", reason="wire")
+    await call(desk.admin, "SetOwnAccount", owner="mm2")
+    await perp.set_terms(desk.admin, insurance_member="mm1", insurance_account="ann")
+
+    assert (await sheet_of(desk.admin, "USD"))[1]["customers"] == await proven(desk) == "2500"
+    with pytest.raises(ClientError, match="a customer's account"):
+        await move(desk.admin, "mm1/ann mm2 500")
+    await desk.admin.set_independent("mm1", "ann", independent=False)
+    _, totals, income = await sheet_of(desk.admin, "USD")
+    assert (totals["customers"], await proven(desk), income) == ("2000", "2000", {})
+
+
 async def test_books_without_a_ledger_open_it_with_the_same_balances(desk):
     await open_positions(desk)
     await earn_fees(desk)
@@ -258,3 +359,22 @@ async def test_fees_of_both_shards_reach_the_shard_of_a_fund_and_an_outage_is_re
         assert (await sheet_of(desk.admin, "USD", date="yesterday"))[2] == {"house:fees": "50"}
         await desk.venue.start_shard("s2")
         await eventually(lambda: not desk.venue.context("clearing").shards[1].is_down)
+
+
+@pytest.mark.slow
+async def test_a_move_that_only_the_home_shard_lost_is_repeated_without_a_second_payment(tmp_path):
+    async with open_desk(tmp_path, "shards", start=sharded) as desk:
+        await perp.list_perpetual(desk.admin, fund="mm2", shard="s2")
+        await earn_fees(desk)
+        point = desk.venue.points()["s1"]
+        await move(desk.admin, "house:fees mm2 25")
+        await desk.idle()
+        before = await sheet_of(desk.admin, "USD")
+        await desk.venue.take_back("s1", point)
+        await desk.venue.rewound()
+        assert (await answer(lambda: sheet_of(desk.admin, "USD")))[0]["house:fees"] == "40"
+
+        await move(desk.admin, "house:fees mm2 25")
+        await desk.idle()
+        assert await sheet_of(desk.admin, "USD") == before
+        assert (await desk.admin.perpetuals())[0].insurance_fund == "25"

@@ -82,6 +82,24 @@ def exctl(desk, tmp_path, monkeypatch):
     return run
 
 
+async def test_the_ledger_verbs(desk, exctl):
+    await desk.cash("mm1", "1200")
+    await desk.cash("bob", "0.000000000000000001", "ETH")
+    assert "holds 1200 USD, as the venue's own" in await exctl("ledger own mm1")
+    assert "moved 1000 USD" in await exctl("ledger move mm1 capital usd 1000 --reason =1+1")
+    assert "mm1/mm1 has 200 USD" in await exctl("ledger move mm1 capital USD 201 --reason r", 1)
+
+    sheet = " ".join((await exctl("ledger balance-sheet")).split())
+    assert "USD equity own:mm1/mm1 200" in sheet
+    assert "ETH liabilities of which customers 0.000000000000000001" in sheet
+    assert "1200 USD came through no custodian" in sheet
+    journal = (await exctl("ledger journal --from today -o csv")).splitlines()
+    assert journal[0] == "date,entry,kind,reference,account,asset,debit,credit"
+    assert "2040-01-09,2,move,'=1+1,house:capital,USD,,1000" in journal
+    assert "2040-01-09,3,deposit,,owed:balances,ETH,,0.000000000000000001" in journal
+    assert "as a customer's" in await exctl("ledger own mm1 --remove")
+
+
 async def test_reconcile_lists_the_breaks_of_csv_and_xlsx(desk, exctl, tmp_path):
     await desk.trade("alice bob 10 ABC 100.25")
     await desk.trade("alice bob 4 XYZ 25")
