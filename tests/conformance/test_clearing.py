@@ -28,6 +28,7 @@ from tests.exchange.services.clearing.fortnight import calm_books, fortnight, st
 from tests.exchange.services.clearing.quarter import reconcile_quarter
 from tests.exchange.services.clearing.rig import confirmation, january, open_desk, status_advice
 from tests.exchange.services.clearing.test_accounting import check_lost_commits, earn_fees
+from tests.exchange.services.clearing.test_defaults import debts, exposed, set_type
 from tests.exchange.services.funding.rig import call
 from tests.recorder import ABC
 from tests.web_rig import web_venue
@@ -195,6 +196,37 @@ async def test_the_console_asks_before_a_far_price(tmp_path):
             await form.get_by_label("Reference price").fill("10")
             await form.get_by_role("button", name="Review").click()
             await expect(page.get_by_text("below the valuation price 100")).to_be_visible()
+
+
+async def test_the_console_shows_who_pays_before_it_declares_a_default(tmp_path):
+    async with open_desk(tmp_path, start=web_venue) as desk:
+        await exposed(desk)
+        await desk.cash("bob", "800", "EUR")
+        await set_type(desk, "CASH", "mm2", "mm2")
+        both = await desk.venue.http("alice", operator="root", scopes=("trade", "operate"))
+        async with console(desk.venue.url, both.token, "clearing") as page:
+            await page.get_by_role("row", name="bob USD").get_by_text("Declare default").click()
+            form = page.get_by_role("dialog", name="Declare default")
+            await form.get_by_label("Exchange rates").fill("eur/usd=1.25")
+            for successor, prices, answer in (
+                ("mm1", "S", "must be SYMBOL=PRICE"),
+                ("mm2", "S=70", "lacks 71000 USD of cash"),
+                ("mm1", "S = 70, ABC=100", "below the valuation price 100"),
+            ):
+                await form.get_by_label("Member that takes over").fill(successor)
+                await form.get_by_label("Prices").fill(prices)
+                await form.get_by_role("button", name="Preview").click()
+                await expect(page.get_by_text(answer)).to_be_visible()
+            question = page.get_by_role("dialog", name="Close bob out to mm1?")
+            await expect(question.get_by_role("row", name="assessment mm2 2000")).to_be_visible()
+            await check_accessible(page)
+            await page.screenshot(path=tmp_path / "default.png")
+            await question.get_by_role("button", name="Back").click()
+            assert not await desk.admin.list_kill_switches()
+            await form.get_by_role("button", name="Preview").click()
+            await question.get_by_role("button", name="Declare default").click()
+            await expect(page.get_by_text("bob is in default")).to_be_visible()
+        assert (await debts(desk))[-1] == "assessment mm2 2000 USD"
 
 
 async def test_the_balance_sheet_page_moves_funds_and_downloads_the_journal(tmp_path):

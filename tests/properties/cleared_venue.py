@@ -51,6 +51,10 @@ def cleared_venue(engine, rules, now_ns, observe):
         _database().rollback()
 
 
+_MOOT = {"check_successor", "find_investors", "stop_payouts", "allow_payouts"}
+"""There are no successor limits, users or payouts here."""
+
+
 class ClearedVenue:
     """Stands in for the log, and for the clearing service's `Agent` and `Sender`."""
 
@@ -106,7 +110,7 @@ class ClearedVenue:
         while effects := {key: one for key, one in self.books.effects.items() if not one.error}:
             key = min(effects, key=lambda key: effects[key].number)
             effect = effects[key]
-            if effect.action == "check_successor":  # its account has no limits here
+            if effect.action in _MOOT:
                 self._log(pb.ClearingCommandOutcome(request_id=self.by()[0], command_id=key))
                 continue
             send = self._attempt if effect.action in {"exercise", "retire"} else self.must

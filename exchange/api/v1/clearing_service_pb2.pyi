@@ -278,7 +278,7 @@ class DepositoryAdvice(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., obligation_id: _Optional[int] = ..., reference: _Optional[str] = ..., status: _Optional[str] = ..., security: _Optional[str] = ..., qty: _Optional[str] = ..., is_face_amount: _Optional[bool] = ..., amount: _Optional[str] = ..., currency: _Optional[str] = ..., safekeeping_account: _Optional[str] = ..., message_id: _Optional[str] = ..., may_be_duplicate: _Optional[bool] = ..., transaction_id: _Optional[str] = ..., previously_settled_qty: _Optional[str] = ...) -> None: ...
 
 class ClearingCommandOutcome(_message.Message):
-    __slots__ = ("request_id", "command_id", "error", "reason", "shortfall", "cash")
+    __slots__ = ("request_id", "command_id", "error", "reason", "shortfall", "cash", "investor_accounts")
     class CashEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -292,13 +292,15 @@ class ClearingCommandOutcome(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     SHORTFALL_FIELD_NUMBER: _ClassVar[int]
     CASH_FIELD_NUMBER: _ClassVar[int]
+    INVESTOR_ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     command_id: str
     error: str
     reason: str
     shortfall: str
     cash: _containers.ScalarMap[str, str]
-    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., shortfall: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    investor_accounts: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., shortfall: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., investor_accounts: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class GetClearingStatusRequest(_message.Message):
     __slots__ = ()

@@ -142,6 +142,12 @@ CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)
 """What the engine keeps back until clearing has seen a trade: its proceeds, or bond interest."""
 OWN_ACCOUNTS = _add("clearing.own_account", "clearing", OPAQUE)
 """By account id: the account holds the venue's own money, not a customer's."""
+DEFAULTERS = _add("clearing.defaulter", "clearing", OPAQUE)
+"""By member name: its default is not paid, so no money leaves its accounts."""
+PORTED_TO = _add("clearing.ported_to", "clearing", REFUSED)
+"""Under `MEMBER/ACCOUNT` of a defaulter's customer: the account that has replaced it."""
+PORTED_FROM = _add("clearing.ported_from", "clearing", REFUSED)
+"""The reverse of `clearing.ported_to`."""
 POSTINGS = _add("funding.posting", "funding", SKIPPED)
 """The newest list of PaymentPostings. The general ledger and funding read each write in the log."""
 ACCOUNT_STOPS = _add("funding.account_stop", "funding", OPAQUE)

@@ -49,7 +49,7 @@ TICK_S = 30.0
 """The least time between two clock records, in case this host's clock is ahead of the log's."""
 
 _ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD", "ALREADY_ENGAGED"})
-_PER_CUSTOMER = frozenset({"copy_controls", "port_balances"})
+_PER_CUSTOMER = frozenset({"copy_controls", "link_accounts", "port_balances"})
 _UNLOGGED = frozenset({"merge_indices", "empty_wallets"})
 
 
@@ -188,7 +188,7 @@ class Agent:
                 return
         except (RefusedError, InvalidRequestError) as error:
             is_moot = error.reason in _ALREADY_DONE or effect.action == "close"
-            outcome.error = "" if is_moot and not effect.legs else error.message
+            outcome.error = "" if is_moot and not (effect.legs or of_default) else error.message
             if effect.action == "exercise":
                 outcome.reason, outcome.error = error.reason, error.message
         except UnavailableError as error:

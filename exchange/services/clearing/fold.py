@@ -55,13 +55,14 @@ from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, 
 from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
-from exchange.services.clearing.defaults import procedure
+from exchange.services.clearing.defaults import procedure, withdrawals
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
 from exchange.services.clearing.settlement import netting
 
 _OTHERS = (
     ev.AdminAccepted,
     ev.InstrumentChanged,
+    ev.KillSwitchChanged,
     ev.MemberChanged,
     ev.AccountChanged,
     ev.PhaseChanged,
@@ -153,7 +154,7 @@ class _Command:
         self._new_pair: Instrument | None = None
         self._trade_before = books.head.last_trade
         self._request_id = self._split_unit = ""
-        self._is_booked = self._is_ours = self._is_revision = False
+        self._is_booked = self._is_ours = self._is_revision = self._may_end_wait = False
         self._causeless: Effect | None = None
         self._effect: Effect | None = None
         self._roundings: list[Leg] = []
@@ -185,8 +186,10 @@ class _Command:
         if self._is_ours:
             corporate_actions.advance(self._books)
         books = self._books
-        moves_money = books.default_cases and procedure.follow(books, self._events, self._effect)
-        if self._is_ours or moves_money or (books.price_waits and self._changes_prices()):
+        is_news = (books.default_cases or books.ported) and (
+            procedure.follow(books, self._events, self._effect) or self._may_end_wait
+        )
+        if self._is_ours or is_news or (books.price_waits and self._changes_prices()):
             procedure.advance(books)
 
     def _changes_prices(self) -> bool:
@@ -317,6 +320,11 @@ class _Command:
                 own_accounts.follow_record(books, record.key, is_own=not event.deleted)
             case RecordChanged(deleted=0, record=record) if record.namespace == POSTINGS:
                 payments.follow_postings(books, record)
+                withdrawals.follow_postings(books, record)
+                self._may_end_wait = True
+            case ev.KillSwitchChanged() if not self._shard:
+                procedure.follow_kill_switch(books, event)
+                self._may_end_wait = True
             case ev.MemberChanged(member=member):
                 market.members.put(member.member_id, member.name)
             case ev.AccountChanged():

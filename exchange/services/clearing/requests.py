@@ -38,7 +38,18 @@ from exchange.services.clearing.risk import default, margin
 from exchange.services.clearing.rules import patched
 from exchange.services.clearing.settlement import advices, fails
 
-_NEEDED = frozenset({"declare_owed", "hold_ex_date", "check_successor", "port_balances"})
+_NEEDED = frozenset(
+    {
+        "declare_owed",
+        "hold_ex_date",
+        "check_successor",
+        "port_balances",
+        "find_investors",
+        "link_accounts",
+        "stop_payouts",
+        "allow_payouts",
+    }
+)
 """Commands that cannot be discarded."""
 
 

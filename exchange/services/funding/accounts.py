@@ -8,6 +8,7 @@ from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
 from exchange.model.store.namespaces import OWN_ACCOUNTS
+from exchange.rpc.access.account_stops import require_no_default
 from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_amount, cash_text
@@ -94,6 +95,8 @@ async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:
 
     The engine sees only its own shard, and lets an account without a type sell what it lacks.
     """
+    if not is_the_venues(ctx, payment.account_id):
+        require_no_default(ctx.records, payment.member)
     free = {}
     for shard in ctx.shards:
         if shard.is_down:

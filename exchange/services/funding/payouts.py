@@ -19,6 +19,7 @@ from exchange.errors import ClientFault
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.store.namespaces import ACCOUNT_STOPS, MARKS
 from exchange.rpc.access.account_stops import require_no_stop
+from exchange.rpc.access.ported_accounts import lineage
 from exchange.services.funding.accounts import (
     refused,
     require_no_kill_switch,
@@ -186,7 +187,8 @@ class Payouts:
             await self.books.exclusively(partial(self.apply, outcome))
 
     def _is_stopped(self, one: Payment) -> bool:
-        return bool(self._ctx.records.version(ACCOUNT_STOPS, one.owner))
+        records = self._ctx.records
+        return any(records.version(ACCOUNT_STOPS, name) for name in lineage(records, one.owner))
 
     async def _release(self, key: str) -> Payment:
         one = await self.books.get(key)

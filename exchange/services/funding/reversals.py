@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.rpc.access.account_stops import stop_key
+from exchange.rpc.access.ported_accounts import lineage
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.books import Books
 from exchange.services.funding.payment import REVERSED, SENDING, Payment
@@ -16,7 +17,8 @@ async def reverse(books: Books, one: Payment, **changes: Any) -> Payment:
     ctx = books.ctx
     await stop_account(ctx, one)
     owner = stop_key(ctx.records, one.member, one.account)
-    sending = await books.where(state=SENDING, member=one.member, account=owner.partition("/")[2])
+    names = lineage(ctx.records, owner)
+    sending = [x for x in await books.where(state=SENDING) if x.owner in names]
     recall = f". Already being paid: {', '.join(x.id for x in sending)}" if sending else ""
     await ctx.notice(
         f"deposit {one.id} of {cash_text(one.amount)} {one.asset} is reversed, and withdrawals "

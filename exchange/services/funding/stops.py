@@ -34,6 +34,8 @@ async def stop_account(ctx: Context[Any], deposit: Payment) -> None:
     key, value = stop_key(ctx.records, deposit.member, deposit.account), deposit.id.encode()
     if not (old := ctx.records.get(ACCOUNT_STOPS, key)) or old.value != value:
         await ctx.put_record(ACCOUNT_STOPS, key, value)
+        if key != stop_key(ctx.records, deposit.member, deposit.account):  # ported meanwhile
+            await stop_account(ctx, deposit)
 
 
 def shortfall(records: Records, key: str) -> Shortfall | None:

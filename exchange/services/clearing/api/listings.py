@@ -22,7 +22,7 @@ from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Obligation
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.calendars import settlement_date
-from exchange.services.clearing.defaults.parties import unpaid_withdrawals
+from exchange.services.clearing.defaults.withdrawals import customer_notes
 from exchange.services.clearing.risk import margin
 from exchange.services.clearing.settlement.instructions import instruction
 from exchange.services.runtime.peers.parties import Parties
@@ -82,7 +82,7 @@ def _refused(books: Books, effect: Effect) -> str:
 def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
     """Totals and house accounts."""
     refused = [_refused(books, effect) for effect in books.effects.ordered() if effect.error]
-    unpaid = [x for key in sorted(books.default_cases) for x in unpaid_withdrawals(books, key)]
+    unpaid = [x for key in sorted(books.default_cases) for x in customer_notes(books, key)]
     house = sorted(item for item in books.settled.items() if item[0][0] < 0)
     return pb.GetClearingStatusResponse(
         business_date=books.head.date,

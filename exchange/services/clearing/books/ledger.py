@@ -87,6 +87,7 @@ class Books:
         defaulted: the next step of each default, and the successor's account.
         ported: the account at a successor that has replaced each account of a customer.
         to_forward: those of the replaced accounts in which something may have arrived.
+        revocable: the account of each withdrawal that can still be rejected, by its id.
         price_waits: why a "default", "fail" or "expiry" waits, by member, obligation or option.
         close_outs_due: when to look again at a default that waits for a price or for funds.
         ex_date_holds: from when the engine has been told to hold each instrument, in log time.
@@ -122,6 +123,7 @@ class Books:
         self.default_cases = Stored(db, "default_case", int, DefaultCase)
         self.ported = Stored(db, "ported", int, int)
         self.to_forward = Stored(db, "to_forward", int, int)
+        self.revocable = Stored(db, "revocable", str, int)
         self.accruals = Stored(db, "accrual", tuple[str, int, str], int)
         self.volumes = Stored(db, "volume", tuple[int, str], int)
         self.tiers = Stored(db, "tier", int, int)

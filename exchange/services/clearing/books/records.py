@@ -228,11 +228,14 @@ class DefaultCase(msgspec.Struct):
     Attributes:
         prices, rates: as stated on `date`, by instrument and by BASE/QUOTE.
         accounts: its own when it was declared. They stay so, even if it attaches an investor.
+        with_investor: the accounts that had one then, independent or not.
         opened: the new account of each customer that has yet to move.
         unvalued: the new accounts of each customer whose deficit is still to be found.
         claims: what the defaulter owes, oldest first.
         is_recovery: the next run of the waterfall only uses money that has come in since.
         is_settled: it owes nothing, so its money is its own again.
+        awaits_refunds: others are charged once its withdrawals have been taken back.
+        is_released: staff have released its kill switch.
     """
 
     date: str = ""
@@ -244,6 +247,9 @@ class DefaultCase(msgspec.Struct):
     claims: list[Claim] = []
     is_recovery: bool = False
     is_settled: bool = False
+    with_investor: set[int] = set()
+    awaits_refunds: bool = False
+    is_released: bool = False
 
 
 class TradeRow(NamedTuple):

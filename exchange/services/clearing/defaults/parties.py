@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.market import Market
@@ -47,15 +46,14 @@ def holdings(books: Books, accounts: Collection[int]) -> dict[tuple[int, str], i
     return {key: amount for key in keys if (amount := books.free_total(*key))}
 
 
-def unpaid_withdrawals(books: Books, member: int) -> list[str]:
-    """What to do about money that has left a defaulter's accounts, but not the venue."""
-    accounts = set(books.market.accounts_of[member])
-    return [
-        f"{name_of(books.market, key)} has unpaid withdrawals of {text(amount)} {asset}; reject "
-        f"them, and the refund {'follows the customer' if is_theirs else 'pays its debts'}"
-        for (key, asset), amount in sorted(books.general.unpaid.items())
-        if key in accounts
-        and ((is_theirs := _is_customers(books, key)) or not books.default_cases[member].is_settled)
+def note_investors(books: Books, member: int, accounts: Collection[int]) -> None:
+    """An account that has an investor at the declaration is a customer's."""
+    case = books.default_cases.put(member, books.default_cases[member])
+    case.with_investor = set(accounts) - {case.accounts[0]}  # the waterfall needs one account
+    case.accounts = [
+        key
+        for key in case.accounts
+        if case.with_investor.isdisjoint((key, books.market.accounts[key].parent_id))
     ]
 
 
@@ -80,4 +78,6 @@ def _is_customers(books: Books, key: int) -> bool:
     if _is_liable(books, key) or _is_liable(books, main.account_id):
         return False
     is_first = main.account_id == market.accounts_of[main.member_id][0]
-    return key in books.ported or bool(main.independent and not is_first)
+    case = books.default_cases.get(main.member_id)
+    has_investor = case and main.account_id in case.with_investor
+    return key in books.ported or bool((main.independent or has_investor) and not is_first)

@@ -68,6 +68,8 @@ def port(books: Books, member: int) -> None:
     case.unvalued += [list(map(moves.get, x, x)) for x in families(books, member) if x[0] in moves]
     case.opened, taxes = {}, dict(books.rules.withholding)
     for old, new in moves.items():
+        for step in ("copy_controls", "link_accounts"):  # controls may have changed in a wait
+            books.command(step, reason_of(books, member), old=old, new=new)
         if name_of(market, old) in taxes:
             taxes[name_of(market, new)] = taxes[name_of(market, old)]
         if old in books.reporting_currencies:
@@ -85,6 +87,8 @@ def port(books: Books, member: int) -> None:
 
 def forward(books: Books, accounts: list[int], case: DefaultCase) -> None:
     """Queue the move of all that ported accounts have. Dated futures need a price."""
+    for old in books.general.reversed.keys() & accounts:
+        books.general.reversed.put(books.ported[old], 1)
     futures: dict[int, list[tuple[int, int]]] = {}
     for account, unit in books.totals(accounts):
         prices, security = futures.setdefault(account, []), books.market.security(unit)

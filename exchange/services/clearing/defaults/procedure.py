@@ -5,7 +5,8 @@ funds     wait for that check, or after a failed one for a reason to repeat it
 transfer  open the customers' accounts and check again; or port them, and close out
 gather    bring the defaulter's cash from all shards to the home shard
 cover     run the waterfall
-done      while the defaulter owes, money that reaches it leads back to `gather`
+done      while the defaulter owes, money that reaches it leads back to `gather`, and the last
+          refund that the waterfall awaits to `prices`; once paid and released, it is reinstated
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from collections.abc import Iterable
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.event import AccountChanged, Event
+from exchange.model.enums import KillScope
+from exchange.model.event import AccountChanged, Event, KillSwitchChanged
 from exchange.model.money.perpetual import MarginMoved
 from exchange.model.money.risk_event import AccountLimitsChanged, CashAdjusted, PositionAdjusted
 from exchange.model.units import NS_PER_S
@@ -24,8 +26,9 @@ from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
 from exchange.services.clearing.defaults import porting, prices
 from exchange.services.clearing.defaults.close_out import close_out, has_positions
-from exchange.services.clearing.defaults.parties import house_accounts, reason_of
+from exchange.services.clearing.defaults.parties import house_accounts, note_investors, reason_of
 from exchange.services.clearing.defaults.waterfall import Waterfall
+from exchange.services.clearing.defaults.withdrawals import refund_wait
 from exchange.services.clearing.risk import default
 from exchange.services.clearing.risk.margin import run_calls
 
@@ -50,13 +53,18 @@ def declare(books: Books, request: pb.ClearingDefault) -> Plan:
     stated = prices.parse_prices(books, request.prices), prices.parse_rates(request.rates)
 
     def apply() -> str:
+        is_new = member not in books.default_cases
         case = books.default_cases.put(member, books.default_cases.get(member, DefaultCase()))
         case.accounts, (case.prices, case.rates) = own, stated
         case.date, case.is_recovery, case.is_settled = books.head.date, False, False
+        case.awaits_refunds = case.is_released = False
         if former != account:
             case.opened = {}
         books.defaulted.put(member, ("prices", account))
         books.command("suspend", reason, member=request.member)
+        if is_new:
+            books.command("find_investors", reason, member=member)
+        books.command("stop_payouts", reason, member=request.member)
         summary = f"{request.member} is in default; {request.successor} takes over its positions"
         if why := prices.doubt(books, member)[0]:
             summary += f", but not yet: the close-out waits, as {why}"
@@ -91,6 +99,12 @@ def follow(books: Books, events: Iterable[Event], effect: Effect | None) -> bool
     return True
 
 
+def follow_kill_switch(books: Books, event: KillSwitchChanged) -> None:
+    """Apply one of the home shard."""
+    if event.scope == KillScope.MEMBER and (case := books.default_cases.get(event.target_id)):
+        books.default_cases.put(event.target_id, case).is_released = not event.engaged
+
+
 def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> None:
     """Apply what a command has read from the engines."""
     if effect.action == "check_successor":
@@ -99,6 +113,8 @@ def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> 
             _wait(books, member, outcome.shortfall, books.now_ns + RECHECK_NS)
         else:
             _go(books, member, "transfer")
+    elif effect.action == "find_investors":
+        note_investors(books, effect.arguments["member"], outcome.investor_accounts)
     elif effect.action == "find_cash":
         account, shard = effect.arguments["account"], effect.arguments["shard"]
         for to, sign in ((shard, -1), (0, 1)):
@@ -122,7 +138,7 @@ def advance(books: Books) -> None:
         books.to_forward.drop(*books.to_forward)
     for member in sorted(books.default_cases, key=lambda x: (books.defaulted[x][0] in _WAITING, x)):
         taken = ""
-        while (step := books.defaulted[member][0]) != taken and step in _STEPS:
+        while (step := books.defaulted.get(member, ("", 0))[0]) != taken and step in _STEPS:
             if _is_idle(books, member):
                 _STEPS[step](books, member)
             taken = step
@@ -197,13 +213,36 @@ def _gather(books: Books, member: int) -> None:
 def _cover(books: Books, member: int) -> None:
     waterfall, name = Waterfall(books, member), books.market.members[member]
     waterfall.use_own_money()
+    case, refunds = books.default_cases[member], refund_wait(books, member)
+    is_due = case.awaits_refunds if case.is_recovery else bool(refunds)
+    case.awaits_refunds = is_due and waterfall.has_deficit
     waterfall.charge_others()
+    if case.is_settled:
+        books.command("allow_payouts", reason_of(books, member), member=name)
     if waterfall.missing:
         books.price_waits.put(("default", member), rate_wait(name, waterfall.missing))
-    elif not books.default_cases[member].unvalued:
+    elif not case.unvalued:
         books.price_waits.drop(("default", member))
     _go(books, member, "done")
     run_calls(books)
 
 
-_STEPS = {"prices": _check, "transfer": _transfer, "gather": _gather, "cover": _cover}
+def _review(books: Books, member: int) -> None:
+    case = books.default_cases[member]
+    if case.is_settled and case.is_released:
+        books.default_cases.drop(member)
+        books.defaulted.drop(member)
+    elif case.awaits_refunds and (why := refund_wait(books, member)):
+        books.price_waits.put(("default", member), why)
+    elif case.awaits_refunds:
+        books.default_cases.put(member, case).awaits_refunds = case.is_recovery = False
+        _go(books, member, "prices")  # the successor may have to buy what came back
+
+
+_STEPS = {
+    "prices": _check,
+    "transfer": _transfer,
+    "gather": _gather,
+    "cover": _cover,
+    "done": _review,
+}

@@ -62,10 +62,15 @@ class Waterfall:
             for asset in filter(self._means, self._units)
         )
 
+    @property
+    def has_deficit(self) -> bool:
+        """Whether a loss is left for others."""
+        return any(map(self._deficit, self._units))
+
     def charge_others(self) -> None:
         """Spread the rest. While the defaulter owes, what it has left is held as its margin."""
         for unit in sorted(self._units):
-            if not (self.missing or self._case.is_recovery):
+            if not (self.missing or self._case.is_recovery or self._case.awaits_refunds):
                 self._mutualise(unit)
             self._note("uncovered", self._name, unit, self._deficit(unit))
         due = (x.amounts.get(key, 0) for x in self._books.owed.values() for key in self._accounts)

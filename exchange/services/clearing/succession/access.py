@@ -12,13 +12,31 @@ from exchange.api.v1.risk_service_pb2 import GetRiskSettingsRequest
 from exchange.client import kill_target, new_id
 from exchange.client.errors import ignoring
 from exchange.model.enums import KillScope, Standing
-from exchange.model.store.namespaces import GATES, SUB_ACCOUNTS
-from exchange.rpc.access.kyc_status import APPROVED, SUSPENDED, Gate, kyc_status
+from exchange.model.store.namespaces import (
+    ACCOUNT_STOPS,
+    GATES,
+    PORTED_FROM,
+    PORTED_TO,
+    SUB_ACCOUNTS,
+    USERS,
+)
+from exchange.rpc.access.identities import User
+from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, SUSPENDED, Gate, kyc_status
 from exchange.rpc.access.sub_accounts import sub_accounts
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.views import owner
+from exchange.services.clearing.defaults.parties import name_of
 from exchange.services.clearing.succession.account_view import perpetual_terms, read
+
+
+async def with_investor(keeper: Bookkeeper, member: int) -> list[int]:
+    """A member's accounts that have an investor attached."""
+    await keeper.ctx.sync()
+    records, market = keeper.ctx.records, keeper.market
+    users = (records.decoded_or(USERS, key, User, None) for key, _ in records.items(USERS))
+    names = {one.account for one in users if one and one.member == market.members[member]}
+    return [key for key in market.accounts_of[member] if market.accounts[key].name in names]
 
 
 async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
@@ -53,25 +71,28 @@ async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> 
         ]
     )
     for shard, unit, amount in holds:
-        await shard.client.set_withdrawal_hold(member, unit, text(amount), account=name)
+        with ignoring("NO_CHANGE"):
+            await shard.client.set_withdrawal_hold(member, unit, text(amount), account=name)
     for shard in ctx.shards:
         terms = await perpetual_terms(shard, market)
         for one in (await read(shard, market, old)).pools.positions:
             if one.symbol in terms:
                 leverage = min(one.leverage, terms[one.symbol].tiers[0].max_leverage)
-                await shard.client.set_leverage(
-                    one.symbol, leverage, mode=one.mode, member=member, account=name
-                )
+                with ignoring("NO_CHANGE"):
+                    await shard.client.set_leverage(
+                        one.symbol, leverage, mode=one.mode, member=member, account=name
+                    )
 
 
 async def _copy_stops(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
     ctx, account = keeper.ctx, keeper.market.accounts[old]
     member, name = owner(keeper.market, new).values()
     gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
-    if gate or kyc_status(ctx.records, new):
+    is_current = not ctx.records.version(PORTED_TO, name_of(keeper.market, old))
+    if is_current and (gate or kyc_status(ctx.records, new)):
         status = gate.status if gate else kyc_status(ctx.records, old) or APPROVED
         await ctx.client.call(SetKycStatusRequest(member=member, account=name, status=status))
-    if account.standing == Standing.DISABLED and not (gate and gate.reopens):
+    if is_current and account.standing == Standing.DISABLED and not (gate and gate.reopens):
         with ignoring("NO_CHANGE"):
             await ctx.client.update_account(member, name, Standing.DISABLED)
     if account.reduce_only:
@@ -87,6 +108,19 @@ async def _copy_stops(keeper: Bookkeeper, old: int, new: int, reason: str) -> No
     if was and not (main or now):
         target = kill_target("account", member=member, account=name)
         await ctx.client.engage_kill_switch(target, f"engaged before the {reason}")
+
+
+async def link_accounts(keeper: Bookkeeper, old: int, new: int) -> None:
+    """Send later KYC decisions and payout stops to the new account, then bring the earlier ones."""
+    ctx, former, name = keeper.ctx, name_of(keeper.market, old), name_of(keeper.market, new)
+    await ctx.client.put_record(PORTED_FROM, name, msgspec.json.encode(former))
+    await ctx.put_record(PORTED_TO, former, msgspec.json.encode(name))
+    gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
+    if gate and gate.status in BLOCKING and kyc_status(ctx.records, new) not in BLOCKING:
+        await ctx.client.call(SetKycStatusRequest(status=gate.status, **owner(keeper.market, new)))
+    if stop := ctx.records.get(ACCOUNT_STOPS, former):
+        await ctx.client.put_record(ACCOUNT_STOPS, name, stop.value)
+        await ctx.client.delete_record(ACCOUNT_STOPS, former)
 
 
 async def move_users(keeper: Bookkeeper, moves: Mapping[int, int]) -> None:

@@ -8,8 +8,10 @@ from collections.abc import Iterable, Mapping
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.asset_service_pb2 import TransferLeg
 from exchange.api.v1.perpetual_service_pb2 import MARGIN_MODE_ISOLATED
+from exchange.client.errors import ignoring
 from exchange.model.enums import AssetClass
 from exchange.model.money.transfer import LEGS_MAX
+from exchange.model.store.namespaces import DEFAULTERS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
@@ -43,6 +45,19 @@ class DefaultCommands:
         self._id, self._reason = f"{outcome.command_id}.{effect.attempt}", effect.reason
         self._outcome = outcome
 
+    async def stop_payouts(self, member: str) -> None:
+        """Keep a defaulter's money in the venue, whatever becomes of its kill switch."""
+        await self._ctx.home.client.put_record(DEFAULTERS, member, b"1")
+
+    async def allow_payouts(self, member: str) -> None:
+        """End that."""
+        with ignoring("UNKNOWN_RECORD"):
+            await self._ctx.home.client.delete_record(DEFAULTERS, member)
+
+    async def find_investors(self, member: int) -> None:
+        """Report the accounts that have one."""
+        self._outcome.investor_accounts[:] = await access.with_investor(self._keeper, member)
+
     async def check_successor(self, member: int) -> None:
         """Report what the successor lacks."""
         found = await preview(self._keeper, self._market.members[member])
@@ -67,6 +82,10 @@ class DefaultCommands:
     async def copy_controls(self, old: int, new: int) -> None:
         """Set up a customer's new account like the old one."""
         await access.copy_controls(self._keeper, old, new, self._reason)
+
+    async def link_accounts(self, old: int, new: int) -> None:
+        """Make identity and funding treat both accounts as one customer's."""
+        await access.link_accounts(self._keeper, old, new)
 
     async def move_users(self, moves: list[tuple[int, int]]) -> None:
         """Let customers into their new accounts, and close the old ones."""
@@ -105,7 +124,7 @@ class DefaultCommands:
         market = self._market
         for shard in self._ctx.shards:
             view = await read(shard, market, old)
-            cash, positions, entries = Counter(view.cash()), [], {}
+            cash, perpetuals, others, entries = Counter(view.cash()), [], [], {}
             moves_perpetuals = await self._moves_perpetuals(shard)
             for listed, held in view.positions(market):
                 key, price = listed.instrument_id, max(held.average_px, 0)
@@ -114,8 +133,11 @@ class DefaultCommands:
                 elif listed.asset_class == AssetClass.FUTURE:
                     price = dict(prices).get(key) or held.mark_px
                     cash[listed.currency] += gain(listed, held, price)
-                if moves_perpetuals or key not in entries:
-                    positions.append(self._position(old, new, held.symbol, held.qty, price))
+                legs = self._position(old, new, held.symbol, held.qty, price)
+                if key not in entries:
+                    others.append(legs)
+                elif moves_perpetuals:
+                    perpetuals.append(legs)
             wallets, isolated = self._pools(view, entries) if moves_perpetuals else ({}, {})
             for symbol, amount in (*wallets.items(), *isolated.items()):
                 cash[market.instrument(symbol).currency] += amount
@@ -124,10 +146,10 @@ class DefaultCommands:
                 for unit, n in cash.items()
                 if n
             ]
-            groups += [self._margin(new, symbol, n) for symbol, n in wallets.items()] + positions
+            groups += [self._margin(new, symbol, n) for symbol, n in wallets.items()] + perpetuals
             groups += [self._margin(new, symbol, n) for symbol, n in isolated.items()]
             groups += [self._margin(old, symbol, -n) for symbol, n in wallets.items()]
-            await self._transfer(shard, groups)
+            await self._transfer(shard, groups + others)  # the pools move in one command
             if not (moves_perpetuals or entries):
                 await self._empty_wallets(shard, old, view)
 

@@ -24,10 +24,11 @@ from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import DefaultCase, Leg
 from exchange.services.clearing.books.views import owner
-from exchange.services.clearing.defaults import parties, porting, prices, procedure
+from exchange.services.clearing.defaults import parties, porting, prices, procedure, withdrawals
 from exchange.services.clearing.defaults.close_out import close_out
 from exchange.services.clearing.defaults.waterfall import Waterfall
 from exchange.services.clearing.succession import account_view
+from exchange.services.clearing.succession.access import with_investor
 from exchange.services.clearing.succession.account_view import AccountView, gain, units
 from exchange.services.clearing.succession.successor import lacking, unfit_for_cash
 
@@ -53,6 +54,7 @@ async def preview(
     await keeper.sync()
     market, shards = keeper.market, []
     successor, others = await keeper.look(partial(_accounts, member, request))
+    invested = await with_investor(keeper, defaulter := market.member(member))
     firm, name = owner(market, successor).values()
     down = some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
     for shard in () if down else keeper.ctx.shards:
@@ -65,8 +67,13 @@ async def preview(
         copy.history, copy.now_ns = _Unwritten(books.history.db), books.now_ns
         if request:
             procedure.declare(copy, request)()
-        trial = _Trial(copy, market.member(member), shards)
+        if defaulter not in books.default_cases:
+            parties.note_investors(copy, defaulter, invested)
+        trial = _Trial(copy, defaulter, shards)
         answer = trial.describe()
+        if own := set(invested).intersection(parties.house_accounts(copy, defaulter)):
+            names = some_of([parties.name_of(market, key) for key in own])
+            answer.notes.append(f"despite an investor, {names} counts as the member's own")
         if down:
             answer.notes.append(f"the loss is unknown and the close-out waits, as {down}")
             answer.shortfall = "" if request else down
@@ -134,13 +141,15 @@ class _Trial:
                 f"the successor {parties.name_of(books.market, successor)} "
                 f"{some_of(self._faults)}; fund it, or name another with `exctl clearing default`"
             )
+        if waterfall.has_deficit and (why := withdrawals.refund_wait(books, member)):
+            answer.notes.append(why)
         waterfall.charge_others()
         name = books.market.members[member]
         if waterfall.missing:
             answer.notes.append(procedure.rate_wait(name, waterfall.missing))
         for layer, party, unit, amount in waterfall.shares:
             answer.shares.add(layer=layer, party=party, currency=unit, amount=text(amount))
-        answer.notes.extend(parties.unpaid_withdrawals(books, member)[:SUMMARY_LINES])
+        answer.notes.extend(withdrawals.customer_notes(books, member)[:SUMMARY_LINES])
         if not waterfall.shares:
             answer.notes.append("there is no loss")
 

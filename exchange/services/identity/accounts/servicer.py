@@ -18,9 +18,10 @@ from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.older_rules.new_sub_accounts import inherit_controls, inherit_limits
-from exchange.rpc.access.account_stops import require_no_stop, stop_key
+from exchange.rpc.access.account_stops import require_no_default, require_no_stop, stop_key
 from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
 from exchange.rpc.access.permissions import denied
+from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound, cash_text
@@ -122,6 +123,7 @@ class AccountServicer:
         records = self._ctx.records
         if stop_key(records, who.member, source) != stop_key(records, who.member, target):
             require_no_stop(records, who.member, source)
+            require_no_default(records, who.member)
         legs = [
             TransferLeg(member=who.member, account=name, asset=asset, amount=cash_text(amount))
             for name, amount in ((source, -units), (target, units))
@@ -226,7 +228,8 @@ class AccountServicer:
         (portfolio,) = await self._ctx.client.portfolios(member, account.name)
         main = main_account(self._ctx.records, member, account.name)
         limits = {field: getattr(portfolio.limits, field) for field in FIELDS}
-        profile = sa.select(PROFILES.c.account_id).filter_by(account_id=account.account_id)
+        first = lineage_ids(self._ctx.directory, account.account_id)[0]
+        profile = sa.select(PROFILES.c.account_id).filter_by(account_id=first)
         return pb.OwnAccount(
             name=account.name,
             main_account="" if main == account.name else main,

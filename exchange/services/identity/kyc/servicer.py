@@ -1,4 +1,7 @@
-"""KycService. The status is the node's replicated record; everything personal is stored here."""
+"""KycService. The status is the node's replicated record; everything personal is stored here.
+
+The rows of a ported customer stay under its first account's id, and govern its present account.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ from exchange.rpc.access.kyc_status import (
     find_account,
     kyc_status,
 )
+from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.access.principal import readable_member_id
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.call import Call
@@ -174,6 +178,7 @@ class KycServicer(ListServicer):
         note = checked_note(f"provider says {status}. {result.note}")
         await self._ctx.sync()
         account_id = find_account(self._ctx.directory, result.member, result.account).account_id
+        account_id = self._lineage(account_id)[0]
         async with self._deciding:
             if not await self._store.rows(DECISIONS.select().filter_by(callback_id=callback_id)):
                 current = self._status(account_id)
@@ -193,25 +198,21 @@ class KycServicer(ListServicer):
             if names["member"] == request.member and request.account in {"", names["account"]}
         ]
         try:
-            ids = [await self._account_id(request, call), *lost]
+            ids = self._lineage(await self._account_id(request, call))
         except ClientFault as fault:
             if not (lost and call.principal.operator and fault.reason.startswith(_UNKNOWN)):
                 raise
-            ids = lost
-        else:
-            if self._ctx.records.count(ASSETS):
-                member, account = account_names(self._ctx.directory, ids[0])
-                await self._ctx.client.call(
-                    ErasePaymentDetailsRequest(member=member, account=account)
-                )
+            ids = []
+        places = [account_names(self._ctx.directory, one) for one in ids]
+        for member, account in places if self._ctx.records.count(ASSETS) else ():
+            await self._ctx.client.call(ErasePaymentDetailsRequest(member=member, account=account))
 
         def erase(db: sa.Connection) -> None:
-            investors = sa.select(CONTACTS.c.uid).filter_by(
-                member=request.member, account=request.account or request.member
-            )
-            for uid in db.scalars(investors).all():
-                erase_contact(db, uid)
-            for account_id in ids:
+            for member, account in {(request.member, request.account or request.member), *places}:
+                investors = sa.select(CONTACTS.c.uid).filter_by(member=member, account=account)
+                for uid in db.scalars(investors).all():
+                    erase_contact(db, uid)
+            for account_id in ids + lost:
                 for table in (PROFILES, PARTIES):
                     db.execute(table.delete().filter_by(account_id=account_id))
                 hits = ALERTS.update().filter_by(kind=KIND, account_id=account_id)
@@ -265,19 +266,26 @@ class KycServicer(ListServicer):
         if not member_id:
             raise invalid("member", "is required")
         account = named_account(self._ctx.directory, member_id, request.account)
+        if not (
+            call.principal.operator or self._lineage(account.account_id)[-1] == account.account_id
+        ):
+            raise ClientFault("NOT_YOURS", f"account {account.name} has moved to another member")
         return self._main_id(account.account_id)
 
     def _main_id(self, account_id: int) -> int:
         """A sub-account has no review of its own."""
         member, name = account_names(self._ctx.directory, account_id)
         main = main_account(self._ctx.records, member, name)
-        return find_account(self._ctx.directory, member, main).account_id
+        return self._lineage(find_account(self._ctx.directory, member, main).account_id)[0]
+
+    def _lineage(self, account_id: int) -> list[int]:
+        return lineage_ids(self._ctx.directory, account_id)
 
     def _status(self, account_id: int) -> str:
-        return kyc_status(self._ctx.records, account_id)
+        return kyc_status(self._ctx.records, self._lineage(account_id)[-1])
 
     def _names(self, account_id: int) -> dict[str, Any]:
-        account = self._ctx.directory.account(account_id)
+        account = self._ctx.directory.account(self._lineage(account_id)[-1])
         member = self._ctx.directory.member(account.member_id) if account else None
         return {"member": member.name, "account": account.name} if account and member else {}
 
@@ -285,13 +293,15 @@ class KycServicer(ListServicer):
         self, account_id: int, status: str, reviewer: str, note: str, callback_id: str | None = None
     ) -> None:
         is_news = status not in {PENDING, self._status(account_id)}
-        request = SetKycStatusRequest(status=status, **self._names(account_id))
-        await self._ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
+        names: dict[str, Any] = {}
+        while names != (present := self._names(account_id)):  # again if it was ported meanwhile
+            names, request = present, SetKycStatusRequest(status=status, **present)
+            await self._ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
+            await self._ctx.sync()
         await self._store.write(lambda db: owners.claim(db, self._ctx.directory, account_id))
         row = DECISIONS.insert().values(account_id=account_id, status=status, ts_ns=time.time_ns())
         await self._store.execute(row.values(reviewer=reviewer, note=note, callback_id=callback_id))
-        await self._ctx.sync()
         if is_news:
-            text = f"The identity check of account {request.account} is now {status}."
+            text = f"The identity check of account {names['account']} is now {status}."
             notice = Notice(ACCOUNT, f"Identity check {status}", text, {"status": status})
-            await self._outbox.to_account(request.member, request.account, notice)
+            await self._outbox.to_account(names["member"], names["account"], notice)

@@ -21,6 +21,7 @@ from exchange.model.money.risk_event import CashAdjusted, MarginCall
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import NS_PER_S
+from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.translate.money import cash_text
 from exchange.services.identity.access_changes import changes_in, store_changes
 from exchange.services.identity.config import AmlConfig, Config
@@ -107,8 +108,9 @@ def _record(
             asset = event.currency
             if asset not in thresholds:
                 continue
-            own = {"account_id": event.account_id, "asset": asset}
-            claim(db, directory, event.account_id)
+            customer = lineage_ids(directory, event.account_id)[0]
+            own = {"account_id": customer, "asset": asset}
+            claim(db, directory, customer)
             if event.operator == FUNDING_OPERATOR and event.reason.startswith((REFUND, REVERSAL)):
                 undone = sa.select(sa.func.max(TRANSFERS.c.id)).filter_by(
                     amount=cash_text(-event.amount), **own
@@ -120,7 +122,7 @@ def _record(
             newest = sa.select(TRANSFERS.c.amount).filter_by(**own).order_by(TRANSFERS.c.id.desc())
             amounts = [Decimal(text) for text in db.scalars(newest.limit(TRANSFERS_MAX))]
             kind, evidence = finding(rules, thresholds[asset], amounts[::-1])
-            alert = {"account_id": event.account_id, "kind": kind, "subject": asset}
+            alert = {"account_id": customer, "kind": kind, "subject": asset}
             is_open = (ALERTS.c.closed_by == "") & (ALERTS.c.ts_ns >= since)
             is_replay = ALERTS.c.ts_ns >= now
             recent = ALERTS.select().filter_by(**alert).where(is_open | is_replay)

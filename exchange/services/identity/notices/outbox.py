@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from exchange.model.store.namespaces import USERS
 from exchange.rpc.access.identities import User, hash_secret
 from exchange.rpc.access.kyc_status import find_account
+from exchange.rpc.access.ported_accounts import lineage
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import CONTACTS, DELIVERIES, LINKS
@@ -86,7 +87,11 @@ class Outbox:
         found = find_account(self._ctx.directory, member, account)
         names = [main_account(self._ctx.records, member, found.name)]
         names += [] if found.independent else [""]
-        query = CONTACTS.select().filter_by(member=member).where(CONTACTS.c.account.in_(names))
+        # A ported customer's contact has its former account until the next sweep.
+        former = (x.partition("/") for x in lineage(self._ctx.records, f"{member}/{names[0]}"))
+        places = [(firm, [name]) for firm, _, name in former] + [(member, names)]
+        at = ((CONTACTS.c.member == firm) & CONTACTS.c.account.in_(own) for firm, own in places)
+        query = CONTACTS.select().where(sa.or_(*at))
         routes, nobody = [], User("", "")
         for contact in await self._store.rows(query):
             user = self._ctx.records.decoded_or(USERS, contact.user, User, nobody) or nobody

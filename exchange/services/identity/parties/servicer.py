@@ -10,6 +10,7 @@ import sqlalchemy as sa
 from exchange.api.v1 import party_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.store.namespaces import PARTIES as NAMESPACE
+from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.call import Call
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
 from exchange.services.identity import owners
@@ -43,7 +44,8 @@ class PartyServicer:
 
     async def SetParties(self, request: pb.SetPartiesRequest, call: Call) -> pb.SetPartiesResponse:
         """Merge the changes into what is stored."""
-        keys = await self._keys([one.party for one in request.parties])
+        named = await self._keys([one.party for one in request.parties])
+        keys = self._stored(named)
 
         def change(db: sa.Connection) -> dict[_Key, pb.Party]:
             rows = db.execute(PARTIES.select().where(_KEY.in_(keys)))
@@ -73,7 +75,7 @@ class PartyServicer:
             for one in request.parties:
                 fields = " ".join(field.name for field, _ in one.ListFields()[1:])
                 self._ctx.audit("action", call.principal, "SetParties", f"{one.party}: {fields}")
-        return pb.SetPartiesResponse(parties=[self._named(*item) for item in parties.items()])
+        return pb.SetPartiesResponse(parties=map(self._named, named, parties.values()))
 
     async def ListParties(
         self, request: pb.ListPartiesRequest, call: Call
@@ -82,11 +84,16 @@ class PartyServicer:
         keys, size = await self._keys(request.parties), page_size(request.page_size)
         account_id, role = decode_named_token(request.page_token)
         after = sa.tuple_(sa.literal(min(account_id, 2**63 - 1), sa.BigInteger), sa.literal(role))
-        query = PARTIES.select().where(after < _KEY, *([_KEY.in_(keys)] if keys else []))
+        query = PARTIES.select().where(
+            after < _KEY, *([_KEY.in_(self._stored(keys))] if keys else [])
+        )
         rows = await self._store.rows(query.order_by(*PARTIES.primary_key).limit(size))
+        wanted = set(keys)
         parties = (
-            self._named(_Key(row.account_id, row.role), pb.Party.FromString(row.party))
+            self._named(key, pb.Party.FromString(row.party))
             for row in rows
+            for key in self._lineage(_Key(row.account_id, row.role))
+            if key in wanted or not wanted
         )
         token = ""
         if len(rows) == size:
@@ -104,7 +111,7 @@ class PartyServicer:
             if names == {"member": member, "account": account or member}
         ]
         try:
-            keys += await self._keys([request.party])
+            keys += self._lineage(*await self._keys([request.party]))
         except ClientFault:
             if not keys:
                 raise
@@ -134,6 +141,13 @@ class PartyServicer:
                 problems.append(f"member {first} has no account {second[:70]!r}")
         _refuse(problems)
         return keys
+
+    def _lineage(self, key: _Key) -> list[_Key]:
+        return [_Key(one, key.role) for one in lineage_ids(self._ctx.directory, key.account_id)]
+
+    def _stored(self, keys: list[_Key]) -> list[_Key]:
+        """The accounts of a ported customer share the row of its first one."""
+        return [self._lineage(key)[0] for key in keys]
 
     def _named(self, key: _Key, party: pb.Party) -> pb.Party:
         party.party = key.role or party_name(self._ctx.directory, key.account_id)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.shard_service_pb2 import SymbolPlacement
-from exchange.client import ClientError, kill_target
+from exchange.client import AsyncClient, ClientError, kill_target
 from exchange.client.clearing_calls import Clearing
 from exchange.client.errors import ignoring
 from exchange.client.messages import AccountLimits
@@ -15,11 +17,10 @@ from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS, SUB
 from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.clearing.succession.commands import DefaultCommands
-from tests.exchange.services.clearing.rig import Desk, january, lines, open_desk
+from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_operator_guards import run
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.exchange.services.clearing.test_risk import post
-from tests.exchange.services.funding.rig import funded
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index
 from tests.service_rig import venue
@@ -148,6 +149,7 @@ async def test_all_own_money_goes_first_and_recoveries_repay_the_others(anywhere
     await assert_rebuilds(desk)
 
 
+@slow
 async def test_without_a_rate_nobody_else_pays_and_nothing_leaves(desk):
     await exposed(desk)
     await desk.cash("bob", "80000", "EUR")
@@ -209,7 +211,8 @@ async def test_a_future_needs_initial_margin_where_it_trades(anywhere):
     assert lines(await on_shards(desk, "mm1"), "equity initial_margin") == ["250 250"]
 
 
-@pytest.mark.parametrize("mode", ["cross", pytest.param("isolated", marks=slow)])
+@slow
+@pytest.mark.parametrize("mode", ["cross", "isolated"])
 async def test_perpetuals_go_to_the_successor_and_their_margin_to_the_waterfall(anywhere, mode):
     desk, terms = anywhere, {**BOB, "prices": [f"{PERP}=80"]}
     await list_perpetual(desk.admin)
@@ -266,6 +269,7 @@ async def test_a_stale_index_waits(desk):
     assert (await waits(desk), await desk.balances("bob")) == ("", {"USD": "170"})
 
 
+@slow
 async def test_customers_move_with_all_that_they_have(anywhere):
     desk, admin = anywhere, anywhere.admin
     await exposed(desk)
@@ -367,32 +371,6 @@ async def test_only_the_members_money_pays_and_it_cannot_be_hidden(desk):
 
 
 @slow
-async def test_unpaid_withdrawals_come_back_and_a_ported_customer_can_withdraw(tmp_path):
-    async with funded(tmp_path, "clearing") as bank:
-        desk, firm = (
-            Desk(tmp_path, bank.admin, bank.v.client),
-            {"member": "alice", "account": "alice"},
-        )
-        await bank.wire("300")
-        await desk.cash("alice", "100")
-        await bank.staff("AddWithdrawalAddress", asset="USD", address="home", **firm)
-        unpaid = await bank.withdraw("100", bank.admin, asset="USD", **firm)
-        legs = [{"member": "alice", "amount": "-150"}, {"member": "bob", "amount": "150"}]
-        await desk.admin.transfer([x | {"asset": "USD"} for x in legs], "x", allow_overdraft=True)
-        await post(desk, "", "500", "capital")
-        await desk.do("DeclareDefault", member="alice", successor="mm1")
-        assert "unpaid withdrawals of 100 USD" in await waits(desk)
-        await bank.review(unpaid, "reject", note="default")
-        await bank.booked()
-        assert await debts(desk) == ["house capital  50 USD"]
-        await bank.staff(
-            "AddWithdrawalAddress", member="mm1", account="ann", asset="USD", address="home"
-        )
-        await bank.review(key := await bank.withdraw("300", asset="USD"), "approve")
-        assert (await bank.reaches(key, "approved")).member == "mm1"
-
-
-@slow
 async def test_with_a_shard_down_the_member_is_stopped_and_the_close_out_waits(tmp_path):
     async with open_desk(tmp_path, start=sharded) as desk:
         await desk.shares("bob", "ABC", 10)
@@ -474,3 +452,94 @@ async def test_a_default_that_a_release_logged_is_replayed_as_it_ran(desk_10):
     await desk_10.idle()
     assert await desk_10.entries("default") == ["bob 50", "capital -50"]
     await assert_rebuilds(desk_10)
+
+
+@slow
+async def test_a_crash_between_the_transfers_of_a_large_customer_doubles_no_margin(
+    desk, monkeypatch
+):
+    await desk.add("S", "equity", "100")
+    await list_perpetual(desk.admin)
+    await account(desk, "ann", "50", independent=True)
+    for symbol in ("ABC", "S"):
+        await desk.admin.adjust_position("bob", "ann", symbol, 1, price="20", reason="delivery")
+    await fund(desk.admin, "bob", "300", account="ann")
+    await fund(desk.admin, "alice", "1000")
+    await desk.trade(f"bob alice 10 {PERP} 100", "ann")
+    transfer = AsyncClient.transfer
+
+    async def crash(*arguments, **options):
+        monkeypatch.setattr(AsyncClient, "transfer", transfer)
+        await transfer(*arguments, **options)
+        sent.set()
+        await asyncio.Event().wait()
+
+    sent = asyncio.Event()
+    monkeypatch.setattr("exchange.services.clearing.succession.commands.LEGS_MAX", 8)
+    monkeypatch.setattr(AsyncClient, "transfer", crash)
+    await desk.call("DeclareDefault", **BOB)
+    await sent.wait()
+    await desk.venue.restart("clearing")
+    await desk.idle()
+    assert lines(await on_shards(desk, "mm1", "ann"), "cash in_perpetuals") == ["350 300"]
+
+
+@slow
+async def test_controls_that_are_set_while_the_close_out_waits_move_too(desk, monkeypatch):
+    await account(desk, "ann", "500", independent=True)
+    check = DefaultCommands.check_successor
+
+    async def hold_once_opened(self, member):
+        if len(await desk.admin.list_accounts("mm1")) > 1:
+            with ignoring("NO_CHANGE"):
+                await desk.admin.set_withdrawal_hold("bob", "USD", "450", account="ann")
+        await check(self, member=member)
+
+    monkeypatch.setattr(DefaultCommands, "check_successor", hold_once_opened)
+    await desk.do("DeclareDefault", **BOB)
+    assert lines(await on_shards(desk, "mm1", "ann"), "cash withdrawable") == ["500 50"]
+
+
+@slow
+async def test_an_investor_makes_a_customer_also_of_an_account_that_is_not_independent(tmp_path):
+    async with open_desk(tmp_path, secure=True) as desk:
+        await account(desk, "ann", "500")
+        await desk.admin.adjust_position("bob", "ann", "ABC", 5, price="20", reason="delivery")
+        for name in ("ann", "bob"):
+            await desk.admin.create_user(f"{name}1", "investor", member="bob", account=name)
+        await desk.admin.set_independent("bob", "ann", independent=False)
+        found = await desk.call("PreviewDefault", **BOB)
+        assert found.customers == {"ann": "ann"}
+        assert "bob/bob counts as the member's own" in found.summary
+        await desk.do("DeclareDefault", **BOB)
+        assert await desk.balances("mm1", account="ann") == {"ABC": "5", "USD": "500"}
+        assert await desk.lots("mm1", account="ann") == ["ABC 5 100"]
+        await assert_rebuilds(desk)
+
+
+@slow
+@pytest.mark.parametrize("pays_first", [True, False])
+async def test_a_member_that_has_paid_and_is_released_is_a_survivor_again(anywhere, pays_first):
+    desk, back = anywhere, {"member": "mm1", "successor": "bob", "prices": ["S=62"]}
+    await exposed(desk)
+    await account(desk, "ann", independent=True)
+    await desk.do("DeclareDefault", **AT_70)
+    steps = [
+        lambda: desk.cash("bob", "40000"),
+        lambda: desk.admin.release_kill_switch(kill_target("member", member="bob"), "paid"),
+    ]
+    for step in steps if pays_first else reversed(steps):
+        await desk.refused("must be a surviving member", "DeclareDefault", **back)
+        await step()
+        await desk.idle()
+    await post(desk, "bob", "10000", "default_fund")
+    assert lines(await desk.rows("ListExposures", member="bob"), "status") == ["covered"]
+    await desk.admin.adjust_cash("bob", "ann", "USD", "8", reason="to the old address")
+    await desk.idle()
+    assert await desk.balances("mm1", account="ann") == {"USD": "8"}
+    await desk.trade("bob alice 1 S 100")
+    await desk.do("DeclareDefault", **back)  # 8,000 less the house's 5,000, among three
+    assert "survivors' fund bob 1000 USD" in await debts(desk)
+    assert (await desk.balances("bob", account="bob"))["S"] == "1001"
+    assert await desk.balances("bob", account="ann-2") == {"USD": "8"}
+    await assert_rebuilds(desk)

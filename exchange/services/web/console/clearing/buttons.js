@@ -4,21 +4,26 @@ import { token } from "../lib/api.js";
 
 /** False if the price is far from the valuation price and the user declines it. */
 async function acceptsPrice({ price, symbol, obligationId }) {
+  if (!price) return true;
   const query = new URLSearchParams({ price, ...(obligationId ? { obligationId } : { symbol }) });
   const { impact } = await api("GET", `/clearing/price-preview?${query}`);
   return !impact || confirmed({ title: `Use the price ${price}?`, text: impact, tone: "danger" });
 }
 
-/** `button(label, path, dialog, toBody)` asks and posts; `version` counts the changes made. */
+/**
+ * `button(label, path, dialog, toBody)` asks, and posts if `dialog.accepts(body)` agrees.
+ * `version` counts the changes made.
+ */
 export function useChanges(allowed) {
   const [version, setVersion] = useState(0);
   function button(label, path, dialog, toBody = (values) => values) {
+    const { accepts = acceptsPrice, ...form } = dialog ?? {};
     async function onSubmit(values, requestId) {
-      if (values.price && !(await acceptsPrice(toBody(values)))) return false;
+      if (!(await accepts(toBody(values)))) return false;
       toast((await api("POST", `/clearing/${path}`, { ...toBody(values), requestId })).summary);
       setVersion((old) => old + 1);
     }
-    const open = () => ask({ title: label, submit: label, ...dialog, onSubmit });
+    const open = () => ask({ title: label, submit: label, ...form, onSubmit });
     return allowed && html`<button onClick=${open}>${label}</button>`;
   }
   return [button, version];

@@ -1,4 +1,5 @@
 import { complain, Upload, useChanges } from "../clearing/buttons.js";
+import { defaultButton } from "../clearing/default.js";
 import { Breaks, Listings } from "../clearing/tables.js";
 import { api, format, html, Panel, Stats, toast, useApi, useState } from "../kit.js";
 
@@ -58,17 +59,7 @@ function Page({ me }) {
           plus({ obligationId: row.id }),
         ),
       ],
-    Exposures: (row) =>
-      button(
-        "Declare default",
-        "defaults",
-        {
-          text: `${row.member} is stopped and all its accounts are closed out. This is final.`,
-          fields: [{ name: "successor", label: "Member that takes over" }],
-          tone: "danger",
-        },
-        plus({ member: row.member }),
-      ),
+    Exposures: (row) => defaultButton(button, row.member),
     "Corporate actions": (row) =>
       row.status === "announced" &&
       button(
@@ -103,7 +94,7 @@ function Page({ me }) {
   return html`<div class="page">
     <${Panel} title="Clearing house" wide actions=${controls} error=${error}>
       ${figures && html`<div class="padded"><${Stats} values=${figures} /></div>`}
-      ${data?.refusedCommands.map((line) => html`<p class="notice warn">${line}</p>`)}
+      ${data?.refusedCommands.concat(data.waits).map((line) => html`<p class="notice warn">${line}</p>`)}
     <//>
     <${Breaks} rows=${breaks} />
     ${panel("Settlement", ["Obligations", "Fails", "Closed obligations", "Trades", "Balances", "Journal entries"], button("Run settlement", "settlements", { fields: [date("throughDate", "Settle early, through")] }))}
