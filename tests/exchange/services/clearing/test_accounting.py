@@ -378,3 +378,26 @@ async def test_a_move_that_only_the_home_shard_lost_is_repeated_without_a_second
         await desk.idle()
         assert await sheet_of(desk.admin, "USD") == before
         assert (await desk.admin.perpetuals())[0].insurance_fund == "25"
+
+
+@pytest.mark.slow
+async def test_the_venue_withdraws_no_more_than_its_equity(desk):
+    await call(desk.admin, "SetFundingAsset", terms={"asset": "USD", "deposit_address": "Bank"})
+    await call(desk.admin, "SetOwnAccount", owner="mm1")
+    await desk.cash("alice", "1000")
+    await desk.cash("mm1", "100")
+    await move(desk.admin, "custody:unassigned house:other 30")
+
+    async def withdraw(amount):
+        terms = {"member": "mm1", "asset": "USD", "amount": amount, "address": "office"}
+        made = await call(desk.admin, "CreateWithdrawal", **terms)
+        await call(desk.admin, "ReviewPayment", id=made.payment.id, decision="approve")
+
+    await withdraw("60")
+    with pytest.raises(ClientError, match="can spare 10 USD"):
+        await withdraw("11")
+    await withdraw("10")
+    await desk.venue.stop("clearing")
+    with pytest.raises(ClientError, match="needs the balance sheet"):
+        await withdraw("1")
+    await desk.venue.restart("clearing")
