@@ -319,9 +319,10 @@ class _Command:
             case RecordChanged(record=record) if record.namespace == OWN_ACCOUNTS:
                 own_accounts.follow_record(books, record.key, is_own=not event.deleted)
             case RecordChanged(deleted=0, record=record) if record.namespace == POSTINGS:
-                payments.follow_postings(books, record)
-                withdrawals.follow_postings(books, record)
-                self._may_end_wait = True
+                if record.version >= books.cause[1]:  # else a late retry of an older write
+                    payments.follow_postings(books, record)
+                    withdrawals.follow_postings(books, record)
+                    self._may_end_wait = True
             case ev.KillSwitchChanged() if not self._shard:
                 procedure.follow_kill_switch(books, event)
                 self._may_end_wait = True

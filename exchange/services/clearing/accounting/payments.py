@@ -32,8 +32,6 @@ def cash_event(books: Books, event: CashAdjusted) -> Iterator[None]:
 
 def follow_postings(books: Books, record: StoredRecord) -> None:
     """Book what has changed since each payment's last posting."""
-    if record.version < books.cause[1]:  # a retried write, which may follow a later cash event
-        return
     postings = read_record(record.namespace, record.key, record.value, list[PaymentPosting])
     if postings is None or not all(map(_is_storable, postings)):
         books.skipped.append(
