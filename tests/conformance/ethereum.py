@@ -7,13 +7,12 @@ import subprocess
 import sys
 from contextlib import asynccontextmanager
 from decimal import Decimal
+from importlib import import_module
 
 import aiohttp
 import tomli_w
-from web3 import HTTPProvider, Web3
 
 from cli.local.ports import free_port
-from examples.ethereum_custodian import faucet
 from exchange.services.funding.custody import HttpCustodian
 from exchange.services.runtime.outbound.webhooks import Signer
 from tests.conformance.judges import JUDGES, program
@@ -24,19 +23,28 @@ SECRET, CONFIRMATIONS = "known to venue and custodian", 3
 OUTSIDE = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed"
 
 
+def faucet():
+    """Importing web3 takes seconds, so collecting the tests does without it."""
+    return import_module("examples.ethereum_custodian.faucet")
+
+
+def connect(url):
+    return faucet().Web3(faucet().HTTPProvider(url))
+
+
 class Ethereum:
     """Anvil mines only when a test says so. Its accounts are the custodian's, and start empty."""
 
     def __init__(self, path, url, http):
         self.path, self.url, self.port, self.process = path, url, free_port(), None
-        self.web3 = Web3(HTTPProvider(url))
+        self.web3 = connect(url)
         own = f"http://127.0.0.1:{self.port}/"
         self.settings = {"name": "chain", "url": own, "secret_file": str(path / "chain.secret")}
         self.custodian, self.http = HttpCustodian("chain", own, Signer(SECRET), http), http
         (path / "chain.secret").write_text(SECRET)
 
     def configure(self, venue_url, **more):
-        token = {"contract": faucet.TOKEN, "sweep_min": "1"}
+        token = {"contract": faucet().TOKEN, "sweep_min": "1"}
         settings = {
             "node": self.url,
             "callback_url": f"{venue_url}/api/v1/custody/chain",
@@ -90,8 +98,8 @@ class Ethereum:
         return [x for part in content for sender in part.values() for x in sender.values()]
 
     def pay(self, amount, asset, to):
-        kind = faucet.ASSETS[asset]
-        return faucet.send(self.web3, kind.payment(faucet.FAUCET, to, kind.units(amount)))
+        kind = faucet().ASSETS[asset]
+        return faucet().send(self.web3, kind.payment(faucet().FAUCET, to, kind.units(amount)))
 
     def holds(self, asset, *addresses):
         """What the chain says that they hold; without any, all of the node's accounts."""
@@ -99,7 +107,7 @@ class Ethereum:
         addresses = addresses or eth.accounts
         if asset == "ETH":
             return Decimal(sum(map(eth.get_balance, addresses))) / 10**18
-        calls = [{"to": faucet.TOKEN, "data": f"0x70a08231{x[2:]:0>64}"} for x in addresses]
+        calls = [{"to": faucet().TOKEN, "data": f"0x70a08231{x[2:]:0>64}"} for x in addresses]
         return Decimal(sum(int.from_bytes(eth.call(x)) for x in calls)) / 10**6
 
     async def swept(self):
@@ -125,7 +133,7 @@ async def ethereum(path):
         chain = Ethereum(path, f"http://127.0.0.1:{port}", http)
         try:
             await eventually(chain.web3.is_connected)
-            faucet.send(chain.web3, faucet.deployment())
+            faucet().send(chain.web3, faucet().deployment())
             chain.mine()
             yield chain
         finally:

@@ -6,13 +6,11 @@ import asyncio
 from decimal import Decimal
 
 import pytest
-from vyper import compile_code
 
-from examples.ethereum_custodian import faucet
 from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime.outbound.webhooks import Signer
-from tests.conformance.ethereum import CONFIRMATIONS, OUTSIDE, ethereum
+from tests.conformance.ethereum import CONFIRMATIONS, OUTSIDE, ethereum, faucet
 from tests.exchange.services.funding.rig import ANN, call, funded
 from tests.waiting import eventually
 from tests.web_rig import web_venue
@@ -179,17 +177,17 @@ async def test_kills_during_payouts_pay_each_once(ann, chain):
 
 
 async def test_contracts_and_other_customers_can_pay_and_the_unpayable_is_refunded(ann, chain):
-    eth, code = chain.web3.eth, compile_code(FORWARDER, output_formats=["abi", "bytecode"])
-    made = faucet.send(chain.web3, {"data": code["bytecode"]})
+    eth, code = chain.web3.eth, faucet().compile_code(FORWARDER, output_formats=["abi", "bytecode"])
+    made = faucet().send(chain.web3, {"data": code["bytecode"]})
     chain.mine()
     wallet = eth.contract(eth.get_transaction_receipt(made)["contractAddress"], abi=code["abi"])
     for coins, keep in ((4, False), (1, True)):
         data = wallet.encode_abi("forward", [ann.address, keep])
-        faucet.send(chain.web3, {"to": wallet.address, "value": coins * 10**18, "data": data})
+        faucet().send(chain.web3, {"to": wallet.address, "value": coins * 10**18, "data": data})
     await ann.has("11", "ETH")
     for amount, asset, address, why in (
         ("1", "ETH", wallet.address, "refuses this payment"),
-        ("1", "USDT", faucet.TOKEN, "would be lost"),
+        ("1", "USDT", faucet().TOKEN, "would be lost"),
         ("1", "ETH", eth.accounts[0], "would be lost"),
         ("1", "ETH", "home", "not an Ethereum address"),
         ("1.0000001", "USDT", OUTSIDE, "at most 6 decimals"),

@@ -11,10 +11,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from web3 import HTTPProvider, Web3
 
 from cli.local.ports import free_port
-from tests.conformance.ethereum import anvil
+from tests.conformance.ethereum import anvil, connect, faucet
 from tests.tidy_source import ROOT
 from tests.waiting import until
 
@@ -49,7 +48,7 @@ def test_a_newcomer_deposits_and_withdraws_a_token(tmp_path):
             cleanup.callback(process.kill)
 
         start(anvil(), "--quiet", *node.split()[3:])
-        until(Web3(HTTPProvider(f"http://127.0.0.1:{ports['8545']}")).is_connected)
+        until(connect(f"http://127.0.0.1:{ports['8545']}").is_connected)
         before, custodian, after = re.split(r"(?m)^(.*) &$", setup)
         run(before)
         start("bash", "-c", f"exec {custodian}")
@@ -63,3 +62,8 @@ def test_a_newcomer_deposits_and_withdraws_a_token(tmp_path):
             if "# until" in line:
                 until(lambda line=line: "completed" in run(line))
         assert " 400 USDT" in run("exctl ledger balances alice")
+
+
+def test_web3_does_not_leave_the_recursion_limit_raised():
+    faucet()
+    assert sys.getrecursionlimit() < 10_000
