@@ -29,6 +29,7 @@ def balance_sheet(app: App, /, **fields: str | None) -> None:
       exctl ledger balance-sheet
       exctl ledger balance-sheet --asset USDT --from 2027-01-01 --date 2027-03-31
     """
+    _span_shards(app)
     found = app.call("GetBalanceSheet", **fields)
     if app.output.is_table:
         when = f"At the end of {found.date}" if found.closed else f"Now, on {found.date}"
@@ -46,9 +47,17 @@ def balance_sheet(app: App, /, **fields: str | None) -> None:
     for sheet in found.sheets:
         if sheet.equity.startswith("-"):
             warn(f"warning: the venue owes {sheet.equity[1:]} {sheet.asset} more than it has")
+        if Decimal(sheet.shortfall or 0):
+            missing = f"{sheet.shortfall} {sheet.asset} of these assets"
+            warn(f"warning: {missing} are missing; see `exctl funding reconciliations`")
         for line in sheet.lines:
             if line.name == "custody:unassigned" and Decimal(line.amount) > 0:
                 warn(f"warning: {line.amount} {sheet.asset} came through no custodian")
+
+
+def _span_shards(app: App) -> None:
+    if app.take_shard():
+        warn("the general ledger covers all shards, so --shard is ignored")
 
 
 def _lines(sheet: Any) -> Iterator[tuple[str, str, str]]:
@@ -73,6 +82,7 @@ def journal(app: App, /, **fields: str | None) -> None:
     Examples:
       exctl ledger journal --from 2027-01-01 --to 2027-01-31 -o csv
     """
+    _span_shards(app)
     app.output.rows(
         "lines",
         app.rows("ListJournalLines", page_size=5_000, **fields),
@@ -100,14 +110,15 @@ def journal(app: App, /, **fields: str | None) -> None:
 def move(app: App, /, **fields: str | None) -> None:
     """Move the venue's own money, or record where money is held. A second person must approve.
 
-    SOURCE and TARGET are accounts of the balance sheet, or MEMBER[/ACCOUNT].
+    SOURCE and TARGET are accounts of the balance sheet, or MEMBER[/ACCOUNT]. --shard says where
+    a member gets the money.
 
     \b
     Examples:
       exctl ledger move house:fees insurance USDT 1000 --reason "top up the fund"
       exctl ledger move custody:vault custody:cold BTC 20 --reason "to cold storage"
     """
-    done = app.call("MoveHouseFunds", **fields)
+    done = app.call("MoveHouseFunds", to_shard=app.take_shard(), **fields)
     app.output.record(done, {"result": done.summary})
 
 
@@ -116,13 +127,14 @@ def move(app: App, /, **fields: str | None) -> None:
 @click.option("--remove", is_flag=True, help="Count it as a customer's again.")
 @request_id_option
 @with_app
-def own(app: App, /, **fields: object) -> None:
+def own(app: App, /, **fields: Any) -> None:
     """Count an account's money as the venue's own. A second person must approve.
 
     \b
     Examples:
       exctl ledger own finance
     """
+    _span_shards(app)
     done = app.call("SetOwnAccount", **fields)
     app.output.record(done, {"result": done.summary})
 

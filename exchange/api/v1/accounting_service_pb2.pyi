@@ -44,7 +44,7 @@ class GetBalanceSheetRequest(_message.Message):
     def __init__(self, asset: _Optional[str] = ..., date: _Optional[str] = ..., start_date: _Optional[str] = ...) -> None: ...
 
 class AssetSheet(_message.Message):
-    __slots__ = ("asset", "lines", "assets", "liabilities", "equity", "customers", "income", "net_income")
+    __slots__ = ("asset", "lines", "assets", "liabilities", "equity", "customers", "income", "net_income", "shortfall")
     ASSET_FIELD_NUMBER: _ClassVar[int]
     LINES_FIELD_NUMBER: _ClassVar[int]
     ASSETS_FIELD_NUMBER: _ClassVar[int]
@@ -53,6 +53,7 @@ class AssetSheet(_message.Message):
     CUSTOMERS_FIELD_NUMBER: _ClassVar[int]
     INCOME_FIELD_NUMBER: _ClassVar[int]
     NET_INCOME_FIELD_NUMBER: _ClassVar[int]
+    SHORTFALL_FIELD_NUMBER: _ClassVar[int]
     asset: str
     lines: _containers.RepeatedCompositeFieldContainer[HouseBalance]
     assets: str
@@ -61,7 +62,8 @@ class AssetSheet(_message.Message):
     customers: str
     income: _containers.RepeatedCompositeFieldContainer[HouseBalance]
     net_income: str
-    def __init__(self, asset: _Optional[str] = ..., lines: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., assets: _Optional[str] = ..., liabilities: _Optional[str] = ..., equity: _Optional[str] = ..., customers: _Optional[str] = ..., income: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., net_income: _Optional[str] = ...) -> None: ...
+    shortfall: str
+    def __init__(self, asset: _Optional[str] = ..., lines: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., assets: _Optional[str] = ..., liabilities: _Optional[str] = ..., equity: _Optional[str] = ..., customers: _Optional[str] = ..., income: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., net_income: _Optional[str] = ..., shortfall: _Optional[str] = ...) -> None: ...
 
 class GetBalanceSheetResponse(_message.Message):
     __slots__ = ("date", "closed", "start_date", "sheets")
@@ -118,20 +120,22 @@ class ListJournalLinesResponse(_message.Message):
     def __init__(self, lines: _Optional[_Iterable[_Union[JournalLine, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class MoveHouseFundsRequest(_message.Message):
-    __slots__ = ("request_id", "source", "target", "asset", "amount", "reason")
+    __slots__ = ("request_id", "source", "target", "asset", "amount", "reason", "to_shard")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     ASSET_FIELD_NUMBER: _ClassVar[int]
     AMOUNT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    TO_SHARD_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     source: str
     target: str
     asset: str
     amount: str
     reason: str
-    def __init__(self, request_id: _Optional[str] = ..., source: _Optional[str] = ..., target: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    to_shard: str
+    def __init__(self, request_id: _Optional[str] = ..., source: _Optional[str] = ..., target: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., reason: _Optional[str] = ..., to_shard: _Optional[str] = ...) -> None: ...
 
 class MoveHouseFundsResponse(_message.Message):
     __slots__ = ("summary",)

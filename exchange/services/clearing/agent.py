@@ -26,6 +26,7 @@ from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing import timetable
+from exchange.services.clearing.accounting.solvency import insolvency
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import valuation_price
@@ -130,6 +131,7 @@ class Agent:
             return min(pause_s, wait_s)
         for name, problem in (await self._keeper.look(debt_alarms)).items():
             self._ctx.alarm(name, problem)
+        self._ctx.alarm("insolvent", await self._keeper.look(insolvency))
         self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
         return pause_s
 

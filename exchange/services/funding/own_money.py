@@ -14,7 +14,7 @@ from exchange.services.funding.schema import PAYMENTS
 
 
 async def require_equity(books: Books, one: Payment) -> None:
-    """Refuse to approve more of the venue's own withdrawals than it has equity in that asset."""
+    """Refuse to approve or pay more of the venue's own withdrawals than it can spare."""
     ctx = books.ctx
     account = ctx.directory.account(one.account_id)
     if (account and account.independent) or not is_the_venues(ctx, one.account_id):
@@ -26,12 +26,14 @@ async def require_equity(books: Books, one: Payment) -> None:
     except UnavailableError as error:
         why = "the clearing service gave none; see `exctl status`, and try again"
         raise refused(f"{one.id} needs the balance sheet, and {why}") from error
-    is_leaving = PAYMENTS.c.state.in_([APPROVED, SENDING, UNKNOWN])
+    earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
+    is_leaving = PAYMENTS.c.state.in_(earlier)
     leaving = await books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
     free = sum(cash_amount(sheet.equity, "equity") for sheet in sheets)
+    free -= sum(cash_amount(sheet.shortfall, "shortfall") for sheet in sheets)
     free -= sum(x.net for x in leaving if is_the_venues(ctx, x.account_id))
     if one.net > free:
         raise refused(
-            f"{one.id} would pay out customers' money: the venue can spare "
-            f"{cash_text(max(free, 0))} {one.asset}; see `exctl ledger balance-sheet`"
+            f"{one.id} would pay out customers' money: the venue cannot spare "
+            f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"
         )

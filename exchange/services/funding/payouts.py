@@ -29,6 +29,7 @@ from exchange.services.funding.accounts import (
 from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
 from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.own_money import require_equity
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -118,6 +119,7 @@ class Payouts:
         if is_held or terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
+        await require_equity(self.books, payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
             version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)
             await self._store.write(lambda db: self._store.save_mark(db, HANDOVER, version))

@@ -42,6 +42,7 @@ class Move(NamedTuple):
     asset: str
     amount: int
     reason: str
+    shard: str
 
     @property
     def is_custody(self) -> bool:
@@ -49,7 +50,8 @@ class Move(NamedTuple):
         return any(side.name.startswith(chart.CUSTODY) for side in self[:2])
 
     def __str__(self) -> str:
-        return f"{text(self.amount)} {self.asset} from {self.source.label} to {self.target.label}"
+        target = f"{self.target.label} on shard {self.shard}" if self.shard else self.target.label
+        return f"{text(self.amount)} {self.asset} from {self.source.label} to {target}"
 
 
 def read(books: Books, request: pb.MoveHouseFundsRequest) -> Move:
@@ -62,8 +64,8 @@ def read(books: Books, request: pb.MoveHouseFundsRequest) -> Move:
     if not (0 < len(reason.encode()) <= REASON_BYTES_MAX and reason.isprintable()):
         raise invalid("reason", f"give one line of 1 to {REASON_BYTES_MAX} bytes")
     source, target = _side(books, request.source, "source"), _side(books, request.target, "target")
-    move = Move(source, target, asset, amount, reason)
-    if source == target:
+    move = Move(source, target, asset, amount, reason, request.to_shard)
+    if source[:2] == target[:2]:
         raise invalid("target", f"{target.label} is also the source")
     for field, side in (("source", source), ("target", target)):
         if move.is_custody and not (side.name in _OUTSIDE or side.name.startswith(chart.CUSTODY)):
@@ -75,14 +77,15 @@ def read(books: Books, request: pb.MoveHouseFundsRequest) -> Move:
     return move
 
 
-def require_funds(books: Books, move: Move) -> None:
+def require_funds(books: Books, move: Move, missing: int) -> None:
     """Refuse a move that its source cannot pay, or that would hand out customers' money.
 
-    This runs before a request is logged, and never on replay: books that were opened at another
-    event must still repeat every move.
+    `missing` is the asset's shortfall at custodians. This runs before a request is logged, and
+    never on replay: books that were opened at another event must still repeat every move.
     """
     source, target, asset, *_ = move
     balances = books.general.balances
+    _require_shard(books, move)
     if source.name == chart.CUSTOMERS:
         raise fields.refused(
             f"{source.label} is a customer's account; use `exctl cash transfer`, "
@@ -106,14 +109,14 @@ def require_funds(books: Books, move: Move) -> None:
         _require(move, books.free_total(source.account, asset), f"{source.label} has")
     else:
         _require(move, balances.get((source.name, asset), 0), f"{source.label} has")
-    is_payable = target.name == chart.CUSTOMERS or target.name.startswith(chart.OWN)
-    if is_payable and not source.name.startswith(chart.OWN):
+    is_from_own = source.name.startswith(chart.OWN)
+    if target.name == chart.CUSTOMERS or (target.name.startswith(chart.OWN) and not is_from_own):
         free = sum(
-            min(credit, 0) if name.startswith(chart.OWN) else credit
+            min(credit, 0) if name.startswith(chart.OWN) and not is_from_own else credit
             for (name, unit), credit in closing.now(books).balances.items()
             if unit == asset and chart.section(name) == chart.EQUITY
         )
-        _require(move, free, "after costs and bad debt, the venue can spare")
+        _require(move, free - missing, "after costs, bad debt and shortfalls, the venue can spare")
 
 
 def plan(books: Books, request: pb.MoveHouseFundsRequest) -> Plan:
@@ -128,7 +131,7 @@ def _require(move: Move, most: int, what: str) -> None:
 
 
 def _apply(books: Books, move: Move) -> str:
-    source, target, asset, amount, reason = move
+    source, target, asset, amount, reason, shard = move
     general, legs = books.general, []
     change = amount if move.is_custody else -amount  # a custodian's account is an asset
     with general.entry(MOVE, reason):
@@ -147,18 +150,26 @@ def _apply(books: Books, move: Move) -> str:
     if target.name == chart.CUSTOMERS:
         expense = chart.WRITE_OFFS if source.name == chart.WRITE_OFFS else chart.OTHER
         general.earned.add((expense, asset), -amount)
-    books.transfer(f"house move: {reason}", legs, shard=_shard_of(books, target.account, asset))
+    number = books.shards.get(shard, min(_insured_shards(books, move), default=0))
+    books.transfer(f"house move: {reason}", legs, shard=number)
     return f"moved {move}"
 
 
-def _shard_of(books: Books, account: int, asset: str) -> int:
+def _insured_shards(books: Books, move: Move) -> set[int]:
     """An insurance fund needs its money where its perpetuals are."""
-    market = books.market
-    insured = (key for key, fund in books.general.funds.items() if fund == account)
-    shards = (
-        market.traded_on.get(x, 0) for x in insured if market.instruments[x].currency == asset
-    )
-    return min(shards, default=0)
+    return {
+        books.market.traded_on.get(key, 0)
+        for key, fund in books.general.funds.items()
+        if fund == move.target.account and books.market.instruments[key].currency == move.asset
+    }
+
+
+def _require_shard(books: Books, move: Move) -> None:
+    if move.shard and move.shard not in books.shards:
+        raise invalid("to_shard", f"there is no shard {move.shard[:40]!r}; see `exctl shard list`")
+    if not move.shard and len(insured := _insured_shards(books, move)) > 1:
+        names = " and ".join(name for name, number in books.shards.items() if number in insured)
+        raise invalid("to_shard", f"{move.target.label} has funds on {names}; name one (--shard)")
 
 
 def account_named(books: Books, given: str) -> int:
@@ -170,7 +181,9 @@ def account_named(books: Books, given: str) -> int:
 def _side(books: Books, given: str, field: str) -> Side:
     name = given.strip().lower()
     if re.fullmatch(rf"{chart.CUSTODY}[a-z0-9_-]{{1,32}}", name):
-        return Side(name, 0, name)
+        is_known = any(known == name for known, _ in books.general.balances)
+        is_empty = field == "target" and not is_known
+        return Side(name, 0, f"{name} (which has nothing so far)" if is_empty else name)
     name = re.sub(r"[_ ]", "-", name)
     if ":" not in name and given.strip() not in books.market.members.values():
         name = f"house:{name}" if f"house:{name}" in {*_EQUITY, chart.BAD_DEBT} else name

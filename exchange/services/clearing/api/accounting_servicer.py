@@ -17,7 +17,7 @@ from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS
 from exchange.model.venue.findings import some_of
 from exchange.rpc.call import Call
 from exchange.services.clearing import fields
-from exchange.services.clearing.accounting import moves, reports
+from exchange.services.clearing.accounting import moves, reports, solvency
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.api.listings import window
 from exchange.services.clearing.api.servicer import scoped_id
@@ -50,8 +50,14 @@ class AccountingServicer:
         keeper = self._keeper
         if await self._reach(request.date) and await self._is_liquidating():
             async with keeper.engines() as engines:
-                return await keeper.look(partial(exactly, engines=engines))
-        return await keeper.look(partial(reports.balance_sheet, request=request))
+                answer = await keeper.look(partial(exactly, engines=engines))
+        else:
+            answer = await keeper.look(partial(reports.balance_sheet, request=request))
+        if not answer.closed:
+            missing = await self._shortfalls()
+            for sheet in answer.sheets:
+                sheet.shortfall = text(missing[sheet.asset])
+        return answer
 
     async def ListJournalLines(self, request: pb.ListJournalLinesRequest, call: Call) -> Any:
         """List debits and credits."""
@@ -94,7 +100,8 @@ class AccountingServicer:
 
     async def _checked(self, request: pb.MoveHouseFundsRequest) -> moves.Move:
         move = await self._keeper.look(partial(moves.read, request=request))
-        await self._keeper.look(partial(moves.require_funds, move=move))
+        missing = (await self._shortfalls())[move.asset]
+        await self._keeper.look(partial(moves.require_funds, move=move, missing=missing))
         if move.source.account > 0:
             whose = owner(self._keeper.market, move.source.account)
             if move.amount > (free := await withdrawable(self._ctx, whose, move.asset)):
@@ -112,6 +119,10 @@ class AccountingServicer:
                 raise fields.refused(f"today's ledger is incomplete: {shard.outage().message}")
         await keeper.open_ledger()
         return True
+
+    async def _shortfalls(self) -> Mapping[str, int]:
+        await self._ctx.home.sync()
+        return solvency.shortfalls(self._ctx.records)
 
     async def _is_liquidating(self) -> bool:
         if not self._keeper.market.perpetuals:

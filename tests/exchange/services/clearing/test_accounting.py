@@ -255,7 +255,10 @@ async def test_a_move_waits_for_a_second_person_without_any_policy(tmp_path):
             await refusal(move(first, "custody:unassigned custody:bank 9")) == "APPROVAL_REQUIRED"
         )
         (held,) = (await call(second, "ListApprovals")).approvals
-        assert held.summary == "Move 9 USD from custody:unassigned to custody:bank. Reason: r"
+        assert held.summary == (
+            "Move 9 USD from custody:unassigned to custody:bank "
+            "(which has nothing so far). Reason: r"
+        )
         assert "custody:bank" not in (await sheet_of(first, "USD"))[0]
         await call(second, "DecideApproval", id=held.id, approve=True)
         await eventually(lambda: has_line(first, "custody:bank"))
@@ -347,9 +350,14 @@ async def test_fees_of_both_shards_reach_the_shard_of_a_fund_and_an_outage_is_re
         await perp.list_perpetual(desk.admin, fund="mm2", shard="s2")
         await earn_fees(desk)
         await desk.trade("alice bob 100 XYZ 25")
-        await move(desk.admin, "house:fees mm2 50")
+        await move(desk.admin, "house:fees mm2 45")
+        await perp.list_perpetual(desk.admin, "Y-PERP", fund="mm2", shard="s1")
+        with pytest.raises(ClientError, match="has funds on s1 and s2"):
+            await move(desk.admin, "house:fees mm2 5")
+        await move(desk.admin, "house:fees mm2 5", to_shard="s2")
         await desk.go(10)
-        assert (await desk.admin.perpetuals())[0].insurance_fund == "50"
+        funds = {x.terms.symbol: x.insurance_fund for x in await desk.admin.perpetuals()}
+        assert funds == {perp.PERP: "50", "Y-PERP": "0"}
         await check_ledger(desk.admin)
 
         await desk.venue.stop_shard("s2")
@@ -392,11 +400,23 @@ async def test_the_venue_withdraws_no_more_than_its_equity(desk):
         terms = {"member": "mm1", "asset": "USD", "amount": amount, "address": "office"}
         made = await call(desk.admin, "CreateWithdrawal", **terms)
         await call(desk.admin, "ReviewPayment", id=made.payment.id, decision="approve")
+        return made.payment.id
 
-    await withdraw("60")
-    with pytest.raises(ClientError, match="can spare 10 USD"):
+    first = await withdraw("60")
+    with pytest.raises(ClientError, match="cannot spare 11 USD"):
         await withdraw("11")
     await withdraw("10")
+
+    await move(desk.admin, "custody:unassigned custody:manual 1070")
+    await call(desk.admin, "ReconcileCustody", statement=[{"asset": "USD", "balance": "990"}])
+    assert (await call(desk.admin, "GetBalanceSheet")).sheets[0].shortfall == "80"
+    with pytest.raises(ClientError, match="cannot spare 60 USD"):
+        await call(desk.admin, "ReviewPayment", id=first, decision="claim")
+    with pytest.raises(ClientError, match="can spare 0 USD"):
+        await move(desk.admin, "mm1 bob 1")
+    await move(desk.admin, "custody:manual house:other 80")
+    alarms = desk.venue.context("clearing").alarms
+    await eventually(lambda: "owes 10 USD more" in alarms.get("insolvent", ""))
     await desk.venue.stop("clearing")
     with pytest.raises(ClientError, match="needs the balance sheet"):
         await withdraw("1")

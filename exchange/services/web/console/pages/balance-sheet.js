@@ -15,6 +15,7 @@ const MOVE = [
   { name: "amount", label: "Amount", type: "decimal", half: true },
   { name: "asset", label: "Asset", half: true },
   { name: "reason", label: "Reason" },
+  { name: "toShard", label: "Shard, for a fund on several", optional: true },
 ];
 const TOTALS = [
   { title: "Asset", value: "asset" },
@@ -23,7 +24,7 @@ const TOTALS = [
   amount("Of which customers", "customers"),
   amount("Equity", "equity"),
   amount("Income", "netIncome"),
-  { title: "In the books", value: cover },
+  { title: "State", value: cover },
 ];
 const LINES = [
   { title: "Section", value: (row) => format.words(row.section) },
@@ -33,7 +34,8 @@ const LINES = [
 ];
 const JOURNAL = ["date", "entry", "kind", "reference", "name", "asset", "debit", "credit"];
 
-function cover({ equity, lines }) {
+function cover({ equity, lines, shortfall }) {
+  if (shortfall > 0) return html`<${Badge} tone="down">${format.number(shortfall)} missing<//>`;
   if (equity < 0) return html`<${Badge} tone="down">Not covered<//>`;
   if (lines.some((line) => line.name === "custody:unassigned" && line.amount > 0)) {
     return html`<${Badge} tone="warn">Not all at a custodian<//>`;
