@@ -226,6 +226,13 @@ async def test_the_console_shows_who_pays_before_it_declares_a_default(tmp_path)
             await form.get_by_role("button", name="Preview").click()
             await question.get_by_role("button", name="Declare default").click()
             await expect(page.get_by_text("bob is in default")).to_be_visible()
+            owed = page.get_by_role("row", name="bob assessment mm2 2000")
+            await expect(owed).to_be_visible(timeout=15_000)
+            await page.get_by_role("button", name="Declare default").first.click()
+            await form.get_by_label("Member in default").fill("mm2")
+            await form.get_by_label("Member that takes over").fill("mm1")
+            await form.get_by_role("button", name="Preview").click()
+            await expect(page.get_by_role("dialog", name="Close mm2 out to mm1?")).to_be_visible()
         assert (await debts(desk))[-1] == "assessment mm2 2000 USD"
 
 

@@ -127,8 +127,8 @@ def collateral(app: App, /, amount: str, release: bool, **fields: Any) -> None:
 def default(app: App, /, preview: bool, yes: bool, request_id: str | None, **fields: Any) -> None:
     """Declare a member in default, close it out and run the waterfall.
 
-    Its customers move to the successor. The confirmation shows who pays what, and names each price
-    that is more than 5 % from the valuation price. Repeat the command to give a default that waits
+    Its customers move to the successor. The confirmation shows who pays what, and how far each
+    stated price and rate is from the market. Repeat the command to give a default that waits
     another successor, prices or rates.
 
     \b

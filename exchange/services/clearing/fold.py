@@ -369,7 +369,8 @@ class _Command:
         if self._away:
             books.record(AWAY_TRADE, reason, leg, self._away_cost(leg, self._away.fill))
         else:
-            books.record(kind, reason, leg, *self._basis(leg, kind, reason))
+            basis = self._basis(leg, kind, reason)
+            books.record(kind, reason, leg, *basis, is_internal=self._moves.is_balanced(leg.unit))
         if security:
             bonds.declare_coupon(books, security)
 

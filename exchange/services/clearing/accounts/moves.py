@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 
 from exchange.model.event import Event
@@ -24,6 +24,7 @@ class Moves:
         self._receiving: set[tuple[int, str]] = set()
         self._numbers: dict[tuple[int, str], int] = {}
         self._signs: set[tuple[str, bool]] = set()
+        self._sums = Counter[str]()
         self._ported: dict[int, int] = {}
         for event in events:
             if isinstance(event, CashAdjusted):
@@ -35,6 +36,7 @@ class Moves:
                 continue
             if leg.account:
                 self._signs.add((leg.unit, leg.amount > 0))
+                self._sums[leg.unit] += leg.amount
             if new := books.ported.get(leg.account):
                 self._ported |= {leg.account: new, new: new}
             if (key := self._key(leg)) and leg.amount < 0:
@@ -45,6 +47,10 @@ class Moves:
     def is_between_accounts(self, leg: Leg) -> bool:
         """Whether another account has the other side, and not the outside world."""
         return (leg.unit, leg.amount < 0) in self._signs
+
+    def is_balanced(self, unit: str) -> bool:
+        """Whether none of an asset enters or leaves the accounts as a whole."""
+        return not self._sums[unit]
 
     def instruction(self, leg: Leg) -> str:
         """The `Entry.lots` of the leg that is recorded next. A stated price is a new cost."""

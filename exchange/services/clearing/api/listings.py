@@ -79,8 +79,15 @@ def _refused(books: Books, effect: Effect) -> str:
     return f"{effect.reason}: {error}" + (f" ({', '.join(legs)})" if legs else "")
 
 
-def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatusResponse:
-    """Totals and house accounts."""
+def status(
+    books: Books, _request: object, _scope: Scope, down: str = ""
+) -> pb.GetClearingStatusResponse:
+    """Totals and house accounts. `down` names the shards that are."""
+    waits = valuation_price.waits(books)
+    for member, (step, _) in sorted(books.defaulted.items()):
+        why = f"the close-out of {books.market.members[member]} waits, as {down}"
+        if down and step != "done" and why not in waits:
+            waits.append(why)
     refused = [_refused(books, effect) for effect in books.effects.ordered() if effect.error]
     unpaid = [x for key in sorted(books.default_cases) for x in customer_notes(books, key)]
     house = sorted(item for item in books.settled.items() if item[0][0] < 0)
@@ -91,7 +98,7 @@ def status(books: Books, _request: object, _scope: Scope) -> pb.GetClearingStatu
         fails=sum(one.status == "failing" for one in books.obligations.values()),
         queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)),
         refused_commands=refused[:PAGE],
-        waits=(valuation_price.waits(books) + unpaid)[:PAGE],
+        waits=(waits + unpaid)[:PAGE],
         default_debts=[
             pb.DefaultShare(
                 defaulter=books.market.members[member],

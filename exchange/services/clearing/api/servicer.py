@@ -31,7 +31,7 @@ from exchange.services.clearing.reconciliation import MemberFile
 from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
 from exchange.services.clearing.shortfalls import require_at_home
-from exchange.services.clearing.succession.preview import preview
+from exchange.services.clearing.succession.preview import NO_LOSS, outages, preview
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
@@ -62,7 +62,10 @@ class Servicer:
         self._ctx.audit("action", call.principal, rpc, MessageToString(request, as_one_line=True))
         return getattr(pb, f"{rpc}Response")(summary=summary)
 
-    GetClearingStatus = partialmethod(_read, listings.status)
+    async def GetClearingStatus(self, request: Any, call: Call) -> pb.GetClearingStatusResponse:
+        """Totals, and what waits."""
+        return await self._read(partial(listings.status, down=outages(self._keeper)), request, call)
+
     GetClearingRules = partialmethod(_read, listings.rules)
     GetAccruedInterest = partialmethod(_read, listings.accrued)
     ListObligations = partialmethod(_read, listings.obligations)
@@ -92,11 +95,13 @@ class Servicer:
 
     async def DeclareDefault(self, request: pb.DeclareDefaultRequest, call: Call) -> Any:
         """Start a default, if the successor can afford it."""
-        key = scoped_id(request, call)
+        key, notes = scoped_id(request, call), []
         await self._keeper.sync()
         if not await self._keeper.look(lambda books: books.history.request(key)):
-            await self._affordable(request)
-        return await self._submit(_declaration(request), call, "DeclareDefault")
+            notes = [one for one in (await self._affordable(request)).notes if one != NO_LOSS]
+        answer = await self._submit(_declaration(request), call, "DeclareDefault")
+        answer.summary += "".join(f". Note: {one}" for one in notes if one not in answer.summary)
+        return answer
 
     async def _affordable(self, request: pb.DeclareDefaultRequest) -> pb.PreviewDefaultResponse:
         found = await preview(self._keeper, request.member, _declaration(request))

@@ -20,8 +20,10 @@ from exchange.services.clearing.books.records import Head, Leg
 from exchange.services.clearing.books.stored import Stored
 from exchange.services.clearing.books.tables import LEDGER, insert
 
-MOVE, OPENING, VALUATION = "move", "opening balance", "valuation"
-_NO_INCOME = frozenset({"deposit", "withdrawal", "refund", "reversal", "collateral", MOVE, OPENING})
+MOVE, OPENING, TRANSFER, VALUATION = "move", "opening balance", "transfer", "valuation"
+_NO_INCOME = frozenset(
+    {"deposit", "withdrawal", "refund", "reversal", "collateral", MOVE, OPENING, TRANSFER}
+)
 """Kinds that move the venue's own money without a gain or loss."""
 
 Amounts = Counter[tuple[str, str]]

@@ -20,7 +20,7 @@ from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
 from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.general_ledger import GeneralLedger
+from exchange.services.clearing.books.general_ledger import TRANSFER, GeneralLedger
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import (
@@ -247,11 +247,23 @@ class Books:
         return round(Fraction(amount, step)) * step
 
     def record(
-        self, kind: str, detail: str, leg: Leg, value: int | None = None, lots: str = ""
+        self,
+        kind: str,
+        detail: str,
+        leg: Leg,
+        value: int | None = None,
+        lots: str = "",
+        *,
+        is_internal: bool = False,
     ) -> None:
-        """Change a settled balance, write its journal row, and book it in the general ledger."""
+        """Change a settled balance, write its journal row, and book it in the general ledger.
+
+        With `is_internal` other accounts have the other side, so custody does not change.
+        """
         account, unit, amount, _ = leg
-        self.general.follow(kind, leg, _OTHER_SIDES.get(kind, chart.UNASSIGNED))
+        self.general.follow(
+            TRANSFER if is_internal else kind, leg, _OTHER_SIDES.get(kind, chart.UNASSIGNED)
+        )
         self.settled.add((account, unit), amount)
         if kind in FLOWS and account > 0:
             currency, rate = self.market.rate(unit)
@@ -347,7 +359,9 @@ class Books:
         self.effects.drop(key)
         for leg in legs:
             kind = "withdrawal" if leg.amount > 0 else "deposit"
-            self.record(kind, f"rebooked as {reason}", leg._replace(amount=-leg.amount))
+            back = leg._replace(amount=-leg.amount)
+            is_internal = not sum(one.amount for one in legs if one.unit == leg.unit)
+            self.record(kind, f"rebooked as {reason}", back, is_internal=is_internal)
         if name := arguments.get("settles"):
             rows = [(leg.account, 0) for leg in legs]
             terms = {"name": name, "shard": arguments["shard"], "currency": legs[0].unit}

@@ -34,7 +34,8 @@ def close_out(books: Books, member: int) -> None:
                 paid = {account: interest, successor: -interest}
                 sales[unit] += [Leg(key, security.currency, n) for key, n in paid.items()]
         elif unit in market.pairs and not _has_fund(books, unit):
-            rate = prices.rate(unit, currency := prices.in_root(unit)[0])
+            *_, (last, _) = prices.sale_pairs(unit, abs(amount))
+            rate = prices.rate(unit, currency := last.currency, abs(amount))
             for party, qty in bought.items() if rate > 0 else ():
                 sales[unit] += [Leg(party, unit, qty), Leg(party, currency, -round(qty * rate))]
     _replace_obligations(books, member, prices)

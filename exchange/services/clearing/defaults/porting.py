@@ -128,7 +128,7 @@ def net(worth: Counter[str], prices: Prices) -> Counter[str]:
     left = {unit: Fraction(amount) for unit, amount in worth.items()}
     for debt in sorted(-worth):
         for asset in sorted(+worth):
-            if (rate := prices.rate(asset, debt)) > 0:
+            if (rate := prices.rate(asset, debt, worth[asset])) > 0:
                 amount = min(-left[debt], left[asset] * rate)
                 left[debt], left[asset] = left[debt] + amount, left[asset] - amount / rate
     return Counter({unit: int(amount) for unit, amount in left.items()})

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from fractions import Fraction
+from functools import cached_property
 from math import ceil
+from typing import NamedTuple
 
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.instrument import CURRENCY_PATTERN, Instrument
+from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import ONE, value_at
 from exchange.services.clearing.assets.exercises import contract_size
@@ -30,7 +33,7 @@ def parse_prices(books: Books, given: Iterable[str]) -> dict[int, int]:
     return found
 
 
-def parse_rates(given: Iterable[str]) -> dict[str, int]:
+def parse_rates(books: Books, given: Iterable[str]) -> dict[str, int]:
     """BASE/QUOTE=RATE, in cash units. Raises ClientFault."""
     found, form = {}, "BASE/QUOTE=RATE, such as EUR/USD=1.08"
     for name, value in _pairs(given, "rates", form).items():
@@ -42,7 +45,16 @@ def parse_rates(given: Iterable[str]) -> dict[str, int]:
             raise invalid("rates", f"the rate {value} of {name} must be above 0")
         if f"{quote}/{base}" in found:
             raise invalid("rates", f"give either {name} or {quote}/{base}")
+    known = _assets(books)
+    if unknown := {asset for name in found for asset in name.split("/")} - known:
+        raise invalid("rates", f"the venue has no {some_of(unknown)}; it has {some_of(known)}")
     return found
+
+
+def _assets(books: Books) -> set[str]:
+    found = {unit for _, unit in books.settled if not unit.startswith("#")}
+    found.update(books.market.pairs, (one.currency for one in books.market.instruments.values()))
+    return found | {one.currency for case in books.default_cases.values() for one in case.claims}
 
 
 def _pairs(given: Iterable[str], field: str, form: str) -> dict[str, str]:
@@ -58,11 +70,21 @@ def _pairs(given: Iterable[str], field: str, form: str) -> dict[str, str]:
     return found
 
 
+class _Quote(NamedTuple):
+    """A stated rate, or the price of a spot pair."""
+
+    base: str
+    rate: Fraction
+    is_stated: bool
+    pair: Instrument | None = None
+
+
 class Prices:
-    """Of one default."""
+    """Of one default. `rate_pairs` are the spot pairs that have given a rate."""
 
     def __init__(self, books: Books, case: DefaultCase) -> None:
         self._books, self._case = books, case
+        self.rate_pairs: set[int] = set()
 
     def of(self, instrument: Instrument) -> int:
         """The close-out price."""
@@ -73,21 +95,79 @@ class Prices:
         """The cash value of one base unit at that price."""
         return value_at(instrument, self.of(instrument))
 
-    def in_root(self, unit: str) -> tuple[str, Fraction]:
-        """The currency to which spot pairs lead from an asset, and its value in that."""
-        return self._books.market.rate(unit, through_money=True, value=self.value)
+    def sale_pairs(self, coin: str, amount: int) -> Iterator[tuple[Instrument, int]]:
+        """The pairs and quantities that lead from a coin to the currency for which it is sold."""
+        seen = set()
+        while coin in self._listed and coin not in seen:
+            seen.add(coin)
+            *_, key = min(self._rank(pair, amount) for pair in self._listed[coin])
+            pair = self._books.market.instruments[key]
+            yield pair, (qty := amount // pair.base_scale)
+            coin, amount = pair.currency, qty * self.value(pair)
 
-    def rate(self, base: str, quote: str) -> Fraction:
-        """What one of an asset is worth in another; 0 = unknown."""
-        if stated := self._stated(base, quote):
-            return stated
-        (root, value), (other_root, other) = self.in_root(base), self.in_root(quote)
-        return self._stated(root, other_root) * value / other if other > 0 else Fraction(0)
+    def rate(self, base: str, quote: str, amount: int) -> Fraction:
+        """Along the shortest chain of quotes that hold for an amount of `base`; 0 = unknown."""
+        chains: dict[str, tuple[Fraction, list[_Quote]]] = {base: (Fraction(1), [])}
+        reached = [base]
+        for asset in reached:  # it grows
+            for other in sorted(self._quotes[asset], key=lambda x: x != quote):
+                is_dead_end = other != quote and len(self._quotes[other]) == 1
+                if quote in chains or other in chains or is_dead_end:
+                    continue
+                rate, chain = chains[asset]
+                if step := self._step(asset, other, amount * rate, chain):
+                    rate *= step.rate if step.base == asset else 1 / step.rate
+                    chains[other] = rate, [*chain, step]
+                    reached.append(other)
+        rate, chain = chains.get(quote, (Fraction(0), []))
+        self.rate_pairs.update(step.pair.instrument_id for step in chain if step.pair)
+        return rate
 
-    def _stated(self, base: str, quote: str) -> Fraction:
-        if inverse := self._case.rates.get(f"{quote}/{base}"):
-            return Fraction(ONE, inverse)
-        return Fraction(ONE if base == quote else self._case.rates.get(f"{base}/{quote}", 0), ONE)
+    def _step(self, asset: str, to: str, amount: Fraction, chain: list[_Quote]) -> _Quote | None:
+        for one in self._quotes[asset][to]:
+            is_cross = chain and chain[-1].base == one.base and one.base in self._listed
+            if is_cross and chain[-1].is_stated != one.is_stated:
+                continue  # a discount on a coin is no exchange rate between its currencies
+            coins = amount if one.base == asset else amount / one.rate
+            if one.pair is None or self._is_trusted(one.pair, int(coins)):
+                return one
+        return None
+
+    def _is_trusted(self, pair: Instrument, amount: int) -> bool:
+        is_stated = pair.instrument_id in self._case.prices
+        return is_stated or not _doubt(self._books, pair, max(amount // pair.base_scale, 1))[0]
+
+    def _rank(self, pair: Instrument, amount: int) -> tuple[bool, bool, bool, int]:
+        key, is_trusted = pair.instrument_id, self._is_trusted(pair, amount)
+        cash = sum(self._books.free_total(one, pair.currency) for one in self._case.accounts)
+        return not is_trusted, key not in self._case.prices, cash >= 0, key
+
+    @cached_property
+    def _listed(self) -> dict[str, list[Instrument]]:
+        """Each coin's pairs that are active or have a stated price; without any, its oldest."""
+        market, found = self._books.market, defaultdict(list)
+        for one in market.instruments.ordered():
+            if one.status == InstrumentStatus.ACTIVE or one.instrument_id in self._case.prices:
+                found[one.base_asset].append(one)
+        return {x: found[x] or [market.instruments[key]] for x, key in sorted(market.pairs.items())}
+
+    @cached_property
+    def _quotes(self) -> defaultdict[str, dict[str, list[_Quote]]]:
+        """By both assets, in either order. Stated ones come first."""
+        quotes = []
+        for name, stated in sorted(self._case.rates.items()):
+            base, currency = name.split("/")
+            quotes.append((currency, _Quote(base, Fraction(stated, ONE), is_stated=True)))
+        for base, pairs in self._listed.items():
+            for pair in pairs:
+                if (rate := Fraction(self.value(pair), pair.base_scale)) > 0:
+                    is_stated = pair.instrument_id in self._case.prices
+                    quotes.append((pair.currency, _Quote(base, rate, is_stated, pair)))
+        found = defaultdict[str, dict[str, list[_Quote]]](dict)
+        for currency, one in sorted(quotes, key=lambda x: not x[1].is_stated):
+            found[one.base].setdefault(currency, []).append(one)
+            found[currency].setdefault(one.base, []).append(one)
+        return found
 
 
 def doubt(books: Books, member: int) -> tuple[str, int]:
@@ -129,21 +209,18 @@ def _doubt(books: Books, instrument: Instrument, qty: int) -> tuple[str, int]:
 def used(books: Books, member: int) -> dict[int, int]:
     """The instruments whose prices decide who pays what, and for which quantities."""
     market, found = books.market, Counter[int]()
-    stated = books.default_cases[member].prices
+    stated, prices = books.default_cases[member].prices, Prices(books, books.default_cases[member])
     for unit, amount in _valued(books, member):
         if (security := market.security(unit)) and can_move(books, security):
             found[security.instrument_id] += amount
             asset = market.instruments.get(security.option.underlying_id)
             if asset and security.instrument_id not in stated:
                 found[asset.instrument_id] += ceil(amount * contract_size(security, asset))
-        coin, worth, seen = unit, amount, set()
+        coin, worth = unit, amount
         if security:
             coin, worth = security.currency, abs(amount * market.unit_value(security))
-        while coin in market.pairs and coin not in seen:
-            seen.add(coin)
-            pair = market.instruments[market.pairs[coin]]
-            found[pair.instrument_id] += (qty := worth // pair.base_scale)
-            coin, worth = pair.currency, qty * valuation_price.unit_value(books, pair)
+        for pair, qty in prices.sale_pairs(coin, worth):
+            found[pair.instrument_id] += qty
     return +found
 
 

@@ -50,7 +50,7 @@ def declare(books: Books, request: pb.ClearingDefault) -> Plan:
         raise invalid("successor", f"{request.successor} must be a surviving member")
     if not (own := house_accounts(books, member)):
         raise invalid("member", f"{request.member} has only the venue's and customers' accounts")
-    stated = prices.parse_prices(books, request.prices), prices.parse_rates(request.rates)
+    stated = prices.parse_prices(books, request.prices), prices.parse_rates(books, request.rates)
 
     def apply() -> str:
         is_new = member not in books.default_cases

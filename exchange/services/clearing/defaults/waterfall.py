@@ -37,7 +37,7 @@ class Waterfall:
     def __init__(self, books: Books, member: int) -> None:
         self._books, self._member, self._name = books, member, books.market.members[member]
         self._case = books.default_cases.put(member, books.default_cases[member])
-        self._prices, self._accounts = Prices(books, self._case), house_accounts(books, member)
+        self.prices, self._accounts = Prices(books, self._case), house_accounts(books, member)
         self._first = self._accounts[0]
         held = {unit for _, unit in holdings(books, self._accounts) if not unit.startswith("#")}
         self._units = held | {unit for key, unit in books.covers if key == member}
@@ -72,7 +72,8 @@ class Waterfall:
         for unit in sorted(self._units):
             if not (self.missing or self._case.is_recovery or self._case.awaits_refunds):
                 self._mutualise(unit)
-            self._note("uncovered", self._name, unit, self._deficit(unit))
+            if not self.missing:
+                self._note("uncovered", self._name, unit, self._deficit(unit))
         due = (x.amounts.get(key, 0) for x in self._books.owed.values() for key in self._accounts)
         owes = min(due, default=0) < 0 or any(map(self._owed, self._units))
         self._case.is_settled = not (owes or self._case.unvalued)
@@ -87,7 +88,7 @@ class Waterfall:
         """A member answers for its customers, so none reaches the successor with a deficit."""
         worths, self._case.unvalued = porting.worths(self._books, self._case), []
         for family, worth in worths:
-            left = porting.net(worth, self._prices)
+            left = porting.net(worth, self.prices)
             if +left and -left:
                 self._case.unvalued.append(family)
                 self.missing.update(f"{asset}/{debt}" for asset in +left for debt in -left)
@@ -127,7 +128,7 @@ class Waterfall:
     def _convert(self, asset: str, debt: str) -> None:
         """The successor buys as much of an asset as pays a debt."""
         books, owed, means = self._books, self._owed(debt), self._means(asset)
-        rate = self._prices.rate(asset, debt) if owed and means else 0
+        rate = self.prices.rate(asset, debt, means) if owed and means else 0
         if rate <= 0 or self._case.is_recovery:
             return
         step, successor = books.minor_unit(asset), books.defaulted[self._member][1]

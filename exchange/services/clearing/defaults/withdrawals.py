@@ -33,7 +33,7 @@ def refund_wait(books: Books, member: int) -> str:
         return ""
     return (
         f"nobody else pays for {books.market.members[member]} until its withdrawals are refunded, "
-        f"which lowers the loss; run `exctl funding reject` for {some_of(ids)}"
+        f"which lowers the loss; run `exctl funding reject ID --note TEXT` for {some_of(ids)}"
     )
 
 

@@ -10,7 +10,10 @@ from exchange.services.clearing.books.views import owner
 
 _ALARMS = {
     "overdraft": "cash accounts are overdrawn: {}; see `exctl clearing journal`, and get a deposit",
-    "default-loss": "a default left an uncovered loss: {}; book its cover with `exctl cash adjust`",
+    "default-loss": (
+        "a default left an uncovered loss: {}; get a deposit, or let the venue bear it with "
+        "`exctl ledger move house:write-offs MEMBER/ACCOUNT ASSET AMOUNT --reason TEXT`"
+    ),
 }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -13,16 +13,16 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Order
 from exchange.api.v1.perpetual_service_pb2 import PerpetualTerms
 from exchange.model.enums import AssetClass
-from exchange.model.market.far_price import FAR_PERCENT, distance_text, is_far
 from exchange.model.money.risk import AccountType
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.risk import account_limits_of
-from exchange.services.clearing.amounts import ONE, text
+from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
+from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import DefaultCase, Leg
+from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.defaults import parties, porting, prices, procedure, withdrawals
 from exchange.services.clearing.defaults.close_out import close_out
@@ -30,10 +30,14 @@ from exchange.services.clearing.defaults.waterfall import Waterfall
 from exchange.services.clearing.succession import account_view
 from exchange.services.clearing.succession.access import with_investor
 from exchange.services.clearing.succession.account_view import AccountView, gain, units
+from exchange.services.clearing.succession.stated import compare_stated
 from exchange.services.clearing.succession.successor import lacking, unfit_for_cash
 
 LISTED_MAX = 1_000
 SUMMARY_LINES = 20
+SUMMARY_STATED = 50
+"""A summary must fit in the record of its approval."""
+NO_LOSS = "there is no loss"
 
 
 class _OnShard(NamedTuple):
@@ -56,7 +60,7 @@ async def preview(
     successor, others = await keeper.look(partial(_accounts, member, request))
     invested = await with_investor(keeper, defaulter := market.member(member))
     firm, name = owner(market, successor).values()
-    down = some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
+    down = outages(keeper)
     for shard in () if down else keeper.ctx.shards:
         views = {key: await account_view.read(shard, market, key) for key in (successor, *others)}
         orders = await shard.client.list_orders(live_only=True, member=firm, account=name)
@@ -83,6 +87,11 @@ async def preview(
         return answer
 
     return await keeper.look(run)
+
+
+def outages(keeper: Bookkeeper) -> str:
+    """The shards that hold up every default; "" if all are up."""
+    return some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
 
 
 def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tuple[int, list[int]]:
@@ -146,19 +155,21 @@ class _Trial:
         waterfall.charge_others()
         name = books.market.members[member]
         if waterfall.missing:
-            answer.notes.append(procedure.rate_wait(name, waterfall.missing))
+            answer.notes.append(
+                f"who pays is not known yet: {procedure.rate_wait(name, waterfall.missing)}"
+            )
+        self._list_prices(sorted(waterfall.prices.rate_pairs))
         for layer, party, unit, amount in waterfall.shares:
             answer.shares.add(layer=layer, party=party, currency=unit, amount=text(amount))
         answer.notes.extend(withdrawals.customer_notes(books, member)[:SUMMARY_LINES])
-        if not waterfall.shares:
-            answer.notes.append("there is no loss")
+        if not (waterfall.shares or waterfall.missing):
+            answer.notes.append(NO_LOSS)
 
     def describe(self) -> pb.PreviewDefaultResponse:
         books, member, answer, market = self._books, self._member, self._answer, self._books.market
-        for listed in (market.instruments[key] for key in prices.used(books, member)):
-            price = PriceScale.of(listed).text(self._prices.of(listed))
-            answer.prices.append(f"{listed.symbol}={price}")
-        answer.impact = some_of(list(filter(None, self._far_prices())))
+        self._list_prices(prices.used(books, member))
+        answer.impact = compare_stated(books, self._case)
+        answer.notes.extend(self._successor_warnings())
         if why := prices.doubt(books, member)[0]:
             answer.notes.append(f"the close-out waits, as {why}")
         names = {old: market.accounts[new].name for old, new in self._case.opened.items()}
@@ -172,14 +183,23 @@ class _Trial:
             answer.notes.append(f"positions in {some_of(kept)} stay: they need rules version 11")
         return answer
 
-    def _far_prices(self) -> Iterator[str]:
-        usual = prices.Prices(self._books, DefaultCase())
-        for key, price in self._case.prices.items():
-            listed = self._books.market.instruments[key]
-            yield distance_text(listed, "price", price, usual.of(listed))
-        for name, rate in self._case.rates.items():
-            if is_far(rate, known := round(usual.rate(*name.split("/")) * ONE), 0):
-                yield f"the rate {text(rate)} of {name} is over {FAR_PERCENT} % from {text(known)}"
+    def _list_prices(self, keys: Iterable[int]) -> None:
+        for listed in (self._books.market.instruments[key] for key in keys):
+            line = f"{listed.symbol}={PriceScale.of(listed).text(self._prices.of(listed))}"
+            if line not in self._answer.prices:
+                self._answer.prices.append(line)
+
+    def _successor_warnings(self) -> Iterator[str]:
+        books, key = self._books, self._successor
+        who = f"the successor {parties.name_of(books.market, key)}"
+        if (name := books.general.name_of(key)) != chart.CUSTOMERS:
+            kind = "insurance" if name.startswith(chart.INSURANCE) else "own"
+            yield f"{who} is the venue's {kind} account, so the venue takes the risk"
+        member = books.market.accounts[key].member_id
+        calls = [one.call for (owing, _), one in books.covers.items() if owing == member]
+        rows = (row for shard in self._shards for row in shard.views[key].portfolio.balances)
+        if any(calls) or any(row.HasField("call_deadline") for row in rows):
+            yield f"{who} is in a margin call"
 
     def _book_futures(self, shard: _OnShard) -> None:
         """Book what a shard would report after the close-out."""
@@ -209,19 +229,22 @@ class _Trial:
                 self._faults.append(f"would exceed the tier of its leverage in {listed.symbol}")
 
 
+def _first(lines: list[str], most: int) -> str:
+    more = f"; {len(lines) - most} more lines in `exctl clearing default --preview`"
+    return "; ".join(lines[:most]) + (more if lines[most:] else "")
+
+
 def _summary(answer: pb.PreviewDefaultResponse, member: str, successor: str) -> str:
     lines = [
         f"{one.layer}{one.party and f' ({one.party})'} {one.amount} {one.currency}"
         for one in answer.shares
     ]
-    if more := lines[SUMMARY_LINES:]:
-        lines[SUMMARY_LINES:] = [f"{len(more)} more lines in `exctl clearing default --preview`"]
     at = f" at {some_of(answer.prices)}" if answer.prices else ""
     sentences = (
         f"Declare {member} in default, and close it out to {successor}{at}",
-        answer.impact,
+        _first(answer.impact.split("; "), SUMMARY_STATED),
         f"customer accounts that move: {answer.customer_count}" * bool(answer.customer_count),
-        "; ".join(lines),
+        _first(lines, SUMMARY_LINES),
         *answer.notes,
         answer.shortfall,
     )

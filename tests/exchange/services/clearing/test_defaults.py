@@ -169,7 +169,7 @@ async def test_a_spot_pair_gives_the_rate(desk):
     await desk.do("PostCollateral", member="bob", currency="BTC", amount="1")
     await desk.add("BTCUSD", "crypto", "60000", base_asset="BTC")
     await exposed(desk)
-    assert "from 60000" in (await desk.call("PreviewDefault", rates=["BTC/USD=6000"], **BOB)).impact
+    assert "rate 60000" in (await desk.call("PreviewDefault", rates=["BTC/USD=6000"], **BOB)).impact
     await desk.do("DeclareDefault", **AT_70)
     assert await desk.balances("mm1") == {"S": "1000", "BTC": "0.5", "USD": "-100000"}
 
@@ -341,7 +341,7 @@ async def test_a_second_approver_sees_the_preview_and_customers_keep_their_acces
         with pytest.raises(ClientError, match="second person"):
             await Clearing(first).call("DeclareDefault", prices=["ABC=10"], **BOB)
         (held,) = (await second.list_approvals()).approvals
-        assert "5 % below the valuation price 100. Customer accounts that move: 3" in held.summary
+        assert "90 % below the valuation price 100. Customer accounts that move: 3" in held.summary
         await second.decide_approval(held.id, approve=True)
         await eventually(lambda: desk.entries("close-out"))
         await desk.idle()
@@ -376,7 +376,9 @@ async def test_with_a_shard_down_the_member_is_stopped_and_the_close_out_waits(t
         await desk.shares("bob", "ABC", 10)
         await desk.venue.stop_shard("s2")
         assert "shard s2 is down" in (await desk.call("PreviewDefault", **BOB)).summary
-        await desk.call("DeclareDefault", **BOB)
+        why = "waits, as shard s2 is down"
+        assert why in (await desk.call("DeclareDefault", **BOB)).summary
+        assert (await desk.call("GetClearingStatus")).waits == [f"the close-out of bob {why}"]
         await eventually(desk.venue.context("clearing").home.client.list_kill_switches)
         assert await desk.entries("close-out") == []
         await desk.venue.start_shard("s2")
@@ -392,7 +394,7 @@ async def test_the_command_line(desk):
     v, line = desk.venue, "clearing default bob --successor mm1 --price s=70"
     assert "assessment mm2 2500 USD" in (await run(v, f"{line} --preview")).replace(",", "")
     said = await run(v, line, 6)
-    assert "5 % below the valuation price 100. Loss (bob) 30000 USD; house capital 5000" in said
+    assert "30 % below the valuation price 100. Loss (bob) 30000 USD; house capital 5000" in said
     for _ in range(2):
         await run(v, f"{line} --yes --request-id once")
     await desk.idle()
@@ -408,6 +410,7 @@ async def test_bad_terms_are_refused(desk):
         ("rates", ["EUR=1"], "not two currencies"),
         ("rates", ["EUR/USD=0"], "above 0"),
         ("rates", ["EUR/USD=2", "USD/EUR=2"], "either"),
+        ("rates", ["UDS/USD=1"], "the venue has no UDS; it has USD"),
     ):
         await desk.refused(error, "DeclareDefault", **BOB, **{field: values})
 

@@ -1,5 +1,5 @@
 // The dialog that declares a default, after a preview of who would pay what.
-import { api, confirmed, html, Table } from "../kit.js";
+import { api, confirmed, html, Panel, Table } from "../kit.js";
 
 const FIELDS = [
   { name: "successor", label: "Member that takes over" },
@@ -11,6 +11,7 @@ const SHARES = [
   { title: "Party", value: "party" },
   { title: "Amount", value: (row) => `${row.amount} ${row.currency}` },
 ];
+const DEBTS = [{ title: "Defaulter", value: "defaulter" }, ...SHARES];
 const pairs = (text = "") => text.replace(/\s*([=/])\s*/g, "$1").match(/[^\s,;]+/g) ?? [];
 
 async function accepts(body) {
@@ -26,16 +27,23 @@ async function accepts(body) {
   return confirmed({ title, text, submit: "Declare default", tone: "danger", wide: true });
 }
 
-/** `button` is that of `useChanges`. */
+/** What defaulters owe to those who covered their losses. */
+export const DefaultDebts = ({ rows = [] }) =>
+  rows.length > 0 &&
+  html`<${Panel} title="Default debts" wide>
+    <${Table} label="Default debts" columns=${DEBTS} rows=${rows} />
+  <//>`;
+
+/** `button` is that of `useChanges`. Without a member, the dialog asks for one. */
 export const defaultButton = (button, member) =>
   button(
     "Declare default",
     "defaults",
     {
-      text: `${member} is stopped. The successor buys the member's positions, at valuation prices unless you state others, and takes over its customers.`,
-      fields: FIELDS,
+      text: `${member ?? "The member"} is stopped. The successor buys the member's positions, at valuation prices unless you state others, and takes over its customers.`,
+      fields: member ? FIELDS : [{ name: "member", label: "Member in default" }, ...FIELDS],
       submit: "Preview",
       accepts,
     },
-    (values) => ({ ...values, member, prices: pairs(values.prices), rates: pairs(values.rates) }),
+    (values) => ({ member, ...values, prices: pairs(values.prices), rates: pairs(values.rates) }),
   );

@@ -1,5 +1,5 @@
 import { complain, Upload, useChanges } from "../clearing/buttons.js";
-import { defaultButton } from "../clearing/default.js";
+import { DefaultDebts, defaultButton } from "../clearing/default.js";
 import { Breaks, Listings } from "../clearing/tables.js";
 import { api, format, html, Panel, Stats, toast, useApi, useState } from "../kit.js";
 
@@ -98,7 +98,8 @@ function Page({ me }) {
     <//>
     <${Breaks} rows=${breaks} />
     ${panel("Settlement", ["Obligations", "Fails", "Closed obligations", "Trades", "Balances", "Journal entries"], button("Run settlement", "settlements", { fields: [date("throughDate", "Settle early, through")] }))}
-    ${panel("Margin", ["Exposures"], button("Post collateral", "collateral", { fields: COLLATERAL }))}
+    ${panel("Margin", ["Exposures"], button("Post collateral", "collateral", { fields: COLLATERAL }), defaultButton(button))}
+    <${DefaultDebts} rows=${data?.defaultDebts} />
     ${panel(
       "Asset servicing",
       ["Corporate actions", "Entitlements"],
