@@ -38,6 +38,7 @@ def _compare(
         return inf, f"{what} cannot be checked, as there is no {origin}"
     if stated == usual:
         return 0, f"{what} is the {origin}"
-    percent, side = float(abs(Fraction(stated, usual) - 1) * 100), "above" if stated > usual else "below"
+    percent = float(abs(Fraction(stated, usual) - 1) * 100)
+    side = "above" if stated > usual else "below"
     number = f"{percent:.2f}".rstrip("0").rstrip(".")
     return percent, f"{what} is {number} % {side} the {origin} {shown}"
