@@ -43,7 +43,7 @@ def serve(settings: Settings, *, report_again: bool) -> None:
         "sweep": sender.sweep,
         "pay": sender.pay,
     }
-    problems: dict[str, str] = {}
+    problems = server.problems
     while True:
         for name, step in steps.items():
             if name in {"sweep", "pay"} and "scan" in problems:

@@ -34,11 +34,15 @@ class Instruction(msgspec.Struct, frozen=True):
 
 
 class Server(ThreadingHTTPServer):
-    """A withdrawal is only written down here. The sender pays it."""
+    """A withdrawal is only written down here. The sender pays it.
+
+    `problems` has the error of each failing step of the main loop.
+    """
 
     def __init__(self, settings: Settings, chain: Chain, secret: Secret) -> None:
         super().__init__(("127.0.0.1", settings.port), _Handler)
         self._settings, self._chain, self.secret = settings, chain, secret
+        self.problems: dict[str, str] = {}
 
     def answer(self, order: Instruction) -> dict[str, str]:
         """Raises ValueError for a malformed instruction, or one of FAILURES."""
@@ -50,7 +54,7 @@ class Server(ThreadingHTTPServer):
                 case "balance.get":
                     return self._balance(store, self._asset(order))
                 case "withdrawal.send" if order.id and order.account:
-                    self._accept(store, order)
+                    return self._send(store, order)
                 case "withdrawal.cancel":
                     store.run(
                         "INSERT INTO payouts (id, failure) VALUES (?, 'canceled') ON CONFLICT DO"
@@ -83,6 +87,15 @@ class Server(ThreadingHTTPServer):
         held = sum(self._chain.balance(asset, one, block["hash"]) for (one,) in addresses)
         costs = 0 if asset.contract else int(block["costs"])
         return {"balance": asset.text(held), "costs": asset.text(costs)}
+
+    def _send(self, store: Store, order: Instruction) -> dict[str, str]:
+        """While payouts are stuck, an error raises the venue's alarm. The venue asks again."""
+        problem = self.problems.get("scan") or self.problems.get("pay")
+        self._accept(store, order)
+        outcome = store.outcome(order.id)
+        if problem and outcome["status"] == "pending" and not outcome["reference"]:
+            raise Fault(problem)
+        return outcome
 
     def _accept(self, store: Store, order: Instruction) -> None:
         to, failure = "", None

@@ -51,8 +51,9 @@ class Sender:
         sent = self._eth.get_transaction_count(self._hot, "pending")
         if sent > max(known, self._settings.first_nonce):
             raise Fault(
-                f"{self._hot} has sent {sent} transactions, and the database knows {known}. Use the"
-                f" newest database or, if the rest are no withdrawals, set first_nonce = {sent}"
+                f"{self._hot} has sent {sent} transactions, and the database knows {known}. If you"
+                " did not send the rest, its key may be stolen. Otherwise use the newest database"
+                f" or, if the rest are no withdrawals, set first_nonce = {sent}"
             )
         return self._eth.get_transaction_count(self._hot)
 

@@ -227,6 +227,17 @@ async def test_canceled_unaffordable_and_unsigned_instructions_pay_nothing(ann, 
     assert chain.holds("ETH", OUTSIDE) == 1
 
 
+async def test_a_foreign_transaction_of_the_hot_wallet_raises_the_venues_alarm(ann, chain):
+    eth, alarms = chain.web3.eth, ann.desk.v.context("funding").alarms
+    eth.send_transaction({"from": eth.accounts[0], "to": OUTSIDE, "value": 10**18})
+    chain.mine()
+    await chain.logs("its key may be stolen")
+    key = await ann.withdraw("100", "USDT")
+    await eventually(lambda: key in alarms.get("custody-chain", ""))
+    await ann.desk.settle(key, "failed")
+    assert await ann.desk.booked("USDT") == "500"
+
+
 def order(key, coins=1):
     terms = {"asset": "ETH", "amount": coins * 10**18, "network": "ETH", "address": OUTSIDE}
     return Payment(key, "withdrawal", **ANN, account_id=1, **terms)
