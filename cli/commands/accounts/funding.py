@@ -135,7 +135,8 @@ def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None
     """Compare the ledger with what custodians hold, or with a CSV or xlsx statement.
 
     FILE has the columns asset and balance, and perhaps custodian and date. A shortfall stops the
-    asset's automatic payouts, and exits with 5.
+    asset's automatic payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
+    that fails to answer.
 
     \b
     Examples:
@@ -148,7 +149,7 @@ def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None
     app.connection = replace(app.connection, timeout_s=max(app.connection.timeout_s, RECONCILE_S))
     results = app.call("ReconcileCustody", asset=asset, statement=statement).results
     _show_results(app, results, {})
-    if any(row.result == "shortfall" for row in results):
+    if any(row.failed or row.result in {"shortfall", "unclear"} for row in results):
         raise click.exceptions.Exit(UNHEALTHY)
 
 
@@ -162,7 +163,9 @@ def reconciliations(app: App) -> None:
       exctl funding reconciliations
     """
     first: Columns[Any] = {
-        "time": lambda row: f"{row.time.ToDatetime():%Y-%m-%dT%H:%M:%SZ}",
+        "time": lambda row: (
+            f"{row.time.ToDatetime():%Y-%m-%dT%H:%M:%SZ}" if row.time.seconds else ""
+        ),
         "source": lambda row: row.source,
     }
     _show_results(app, app.call("ListReconciliations").results, first)
@@ -183,6 +186,9 @@ def _show_results(app: App, results: Any, first: Columns[Any]) -> None:
         "details": details,
     }
     app.output.rows("results", results, columns)
+    for row in results:
+        if row.stop and app.output.is_table:
+            app.output.note(f"{row.asset} at {row.custodian}: {row.stop}")
 
 
 @funding.command("stops", cls=Verb)
@@ -209,12 +215,14 @@ def release(app: App, target: str, request_id: str | None) -> None:
       exctl funding release broker/ann
       exctl funding release BTC
     """
-    target = target if "/" in target else target.upper()
-    versions = [stop.version for stop in app.rows("ListPayoutStops") if stop.target == target]
-    if not versions:
-        raise click.UsageError(f"{target!r} is not stopped; `exctl funding stops` lists what is")
-    done = app.call("ReleasePayouts", target=target, version=max(versions), request_id=request_id)
+    if not (found := target and app.rows("ListPayoutStops", target=target)):
+        raise click.UsageError(
+            f"{target!r} is not stopped; give an ASSET or MEMBER/ACCOUNT from `exctl funding stops`"
+        )
+    target, version = found[0].target, max(stop.version for stop in found)
+    done = app.call("ReleasePayouts", target=target, version=version, request_id=request_id)
     app.output.rows("released", done.released, _columns("target", "reason"))
+    app.output.note(f"released: the payouts of {target} are no longer stopped")
 
 
 @funding.command("erase", cls=Verb)

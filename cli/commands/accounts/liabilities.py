@@ -72,6 +72,11 @@ def verify(app: App, /, key: str | None, **given: Any) -> None:
     ]
     app.output.items("balances", rows)
     app.output.note(f"valid for {proof.owner} at {statement.time}, under key {key}")
+    if not any(counted.values()):
+        app.output.note(
+            f"statement {statement.number} includes no balance of {proof.owner}; "
+            "if the account had one then, it was left out"
+        )
 
 
 def _show(app: App, signed: Any) -> None:

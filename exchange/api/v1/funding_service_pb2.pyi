@@ -503,12 +503,14 @@ class PayoutStop(_message.Message):
     def __init__(self, target: _Optional[str] = ..., reason: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
 
 class ListPayoutStopsRequest(_message.Message):
-    __slots__ = ("page_size", "page_token")
+    __slots__ = ("page_size", "page_token", "target")
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
     page_size: int
     page_token: str
-    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    target: str
+    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., target: _Optional[str] = ...) -> None: ...
 
 class ListPayoutStopsResponse(_message.Message):
     __slots__ = ("stops", "next_page_token")
@@ -557,7 +559,7 @@ class PaymentInFlight(_message.Message):
     def __init__(self, id: _Optional[str] = ..., amount: _Optional[str] = ...) -> None: ...
 
 class Reconciliation(_message.Message):
-    __slots__ = ("asset", "custodian", "source", "date", "result", "books", "held", "difference", "unexplained", "in_flight", "in_flight_count", "note", "time")
+    __slots__ = ("asset", "custodian", "source", "date", "result", "books", "held", "difference", "unexplained", "in_flight", "in_flight_count", "note", "time", "stop", "failed")
     ASSET_FIELD_NUMBER: _ClassVar[int]
     CUSTODIAN_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
@@ -571,6 +573,8 @@ class Reconciliation(_message.Message):
     IN_FLIGHT_COUNT_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
+    STOP_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
     asset: str
     custodian: str
     source: str
@@ -584,7 +588,9 @@ class Reconciliation(_message.Message):
     in_flight_count: int
     note: str
     time: _timestamp_pb2.Timestamp
-    def __init__(self, asset: _Optional[str] = ..., custodian: _Optional[str] = ..., source: _Optional[str] = ..., date: _Optional[str] = ..., result: _Optional[str] = ..., books: _Optional[str] = ..., held: _Optional[str] = ..., difference: _Optional[str] = ..., unexplained: _Optional[str] = ..., in_flight: _Optional[_Iterable[_Union[PaymentInFlight, _Mapping]]] = ..., in_flight_count: _Optional[int] = ..., note: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    stop: str
+    failed: bool
+    def __init__(self, asset: _Optional[str] = ..., custodian: _Optional[str] = ..., source: _Optional[str] = ..., date: _Optional[str] = ..., result: _Optional[str] = ..., books: _Optional[str] = ..., held: _Optional[str] = ..., difference: _Optional[str] = ..., unexplained: _Optional[str] = ..., in_flight: _Optional[_Iterable[_Union[PaymentInFlight, _Mapping]]] = ..., in_flight_count: _Optional[int] = ..., note: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stop: _Optional[str] = ..., failed: _Optional[bool] = ...) -> None: ...
 
 class ReconcileCustodyRequest(_message.Message):
     __slots__ = ("asset", "statement")

@@ -190,6 +190,12 @@ class HttpCustodian:
             return msgspec.json.decode(answer, type=kind)
         except msgspec.DecodeError as error:
             raise CustodyUnavailable(self._name, f"{error!s:.200}") from error
+        except TimeoutError:
+            raise CustodyUnavailable(self._name, f"none within {TIMEOUT_S:g} s") from None
+        except aiohttp.ClientSSLError:
+            raise CustodyUnavailable(self._name, "the TLS handshake failed") from None
+        except aiohttp.ClientConnectionError:
+            raise CustodyUnavailable(self._name, "it is down or unreachable") from None
         except (aiohttp.ClientError, OSError, ValueError, RecursionError) as error:
             raise CustodyUnavailable(self._name, type(error).__name__) from None  # hides the URL
 

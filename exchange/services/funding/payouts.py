@@ -115,8 +115,9 @@ class Payouts:
         require_no_kill_switch(self._ctx, payment.owner)
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        is_held = payment.custodian in self.custodians and is_short(records, payment.asset)
-        if is_held or terms_of(records, payment.asset).withdrawals_paused:
+        if payment.custodian in self.custodians and is_short(records, payment.asset):
+            raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
+        if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         await require_equity(self.books, payment)

@@ -16,6 +16,7 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
+from exchange.rpc.held_requests import waits
 from exchange.services.funding import decisions, stops
 from exchange.services.funding.accounts import member_of, owner_of, refused
 from exchange.services.funding.callbacks import apply_callback
@@ -99,7 +100,9 @@ class Servicer(CustomerDesk):
         elif request.asset:
             raise invalid("asset", "a statement names its own assets; leave it out")
         else:
-            results = await self.reconciler.check(request.statement)
+            await self._ctx.home.sync()
+            needs_approval = waits(self._ctx.records, "cash", call.principal)
+            results = await self.reconciler.check(request.statement, needs_approval=needs_approval)
         for row in results:
             detail = f"{row.asset} at {row.custodian}, by {row.source}: {row.result} {row.held}"
             self._ctx.audit("action", call.principal, "reconcile", detail)
@@ -113,9 +116,9 @@ class Servicer(CustomerDesk):
         """A page of stops, newest first."""
         await self._ctx.home.sync()
         size, before = lookups.page(request)
-        found = [
-            x for x in stops.all_stops(self._ctx.records) if before is None or x.version < before
-        ]
+        records, target = self._ctx.records, request.target
+        listed = stops.stops_of(records, target) if target else stops.all_stops(records)
+        found = [x for x in listed if before is None or x.version < before]
         found.sort(key=lambda stop: -stop.version)
         token = str(found[size - 1].version) if found[size:] else ""
         return pb.ListPayoutStopsResponse(stops=found[:size], next_page_token=token)

@@ -19,14 +19,19 @@ from exchange.services.runtime import Context
 
 UNASSIGNED = "unassigned"
 """In place of a custodian, for money that was booked by hand."""
+LIVE, STATEMENT = "custodian", "statement"
 
 
 class Shortfall(msgspec.Struct, frozen=True):
-    """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows."""
+    """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows.
+
+    `covered_by` describes a later statement without it, which a second person has yet to confirm.
+    """
 
     amount: int = 0
     date: str = ""
     is_accepted: bool = False
+    covered_by: str = ""
 
 
 async def stop_account(ctx: Context[Any], deposit: Payment) -> None:
@@ -43,6 +48,23 @@ def shortfall(records: Records, key: str) -> Shortfall | None:
     return records.decoded_or(SHORTFALLS, key, Shortfall, Shortfall())
 
 
+def remedy(key: str, found: Shortfall) -> str:
+    """What ends a shortfall's stop once the books are right."""
+    if found.covered_by:
+        return f"a second person approves `exctl funding release {key.partition('/')[0]}`"
+    if key.endswith(f"/{STATEMENT}"):
+        day = found.date or "today"
+        return f"`exctl funding reconcile FILE` matches a statement of {day} or later"
+    return "`exctl funding reconcile` matches"
+
+
+def stop_text(records: Records, key: str) -> str:
+    """How the stop under a key stands, or "" without a shortfall."""
+    if not (found := shortfall(records, key)):
+        return ""
+    return "released by staff" if found.is_accepted else f"stopped until {remedy(key, found)}"
+
+
 def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
     """The shortfalls that staff have not accepted."""
     for key, record in records.items(SHORTFALLS):
@@ -50,7 +72,9 @@ def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
             asset, _, rest = key.partition("/")
             name, amount = rest.partition("/")[0], f"{cash_text(found.amount)} {asset}"
             reason = f"custodian {name} lacks {amount}"
-            if name == UNASSIGNED:
+            if found.covered_by:
+                reason = f"custodian {name} lacked {amount} before {found.covered_by}"
+            elif name == UNASSIGNED:
                 reason = f"{amount} in custody:{name} was booked by hand and is at no custodian"
             yield pb.PayoutStop(target=asset, reason=reason, version=record.version)
 
@@ -68,17 +92,29 @@ def all_stops(records: Records) -> Iterator[pb.PayoutStop]:
         yield pb.PayoutStop(target=key, reason=reason, version=record.version)
 
 
+def stops_of(records: Records, target: str) -> list[pb.PayoutStop]:
+    """Those of an asset, or else of an account by any of its names."""
+    member, _, account = (target := target.strip()).partition("/")
+    every = list(all_stops(records))
+    for name in (
+        target if account else target.upper(),
+        stop_key(records, member, account or member),
+    ):
+        if found := [stop for stop in every if stop.target == name]:
+            return found
+    return []
+
+
 def to_release(records: Records, request: pb.ReleasePayoutsRequest) -> list[pb.PayoutStop]:
     """What a request lifts. Refuses if the target has a stop that its sender has not seen."""
     if not request.version:
         raise invalid("version", "is required; take it from the list of stops")
-    target = request.target.strip()
-    found = [
-        x for x in all_stops(records) if x.target == (target if "/" in target else target.upper())
-    ]
+    found = stops_of(records, request.target)
     for stop in found:
         if stop.version > request.version:
-            message = f"{target} has a newer stop: {stop.reason}; check that, and release it again"
+            message = (
+                f"{stop.target} has a newer stop: {stop.reason}; check that, and release it again"
+            )
             raise ClientFault("CONFLICT", message)
     return found
 
@@ -90,6 +126,9 @@ async def release(ctx: Context[Any], request: pb.ReleasePayoutsRequest) -> list[
     keys = {record.version: key for key, record in ctx.records.items(SHORTFALLS)}
     for stop in found:
         if (key := keys.get(stop.version)) and (short := shortfall(ctx.records, key)):
+            if short.covered_by:
+                await ctx.home.client.delete_record(SHORTFALLS, key)
+                continue
             accepted = msgspec.json.encode(replace(short, is_accepted=True))
             await ctx.put_record(SHORTFALLS, key, accepted)
         else:

@@ -19,7 +19,7 @@ from exchange.engine.port import Engine
 from exchange.errors import ClientFault
 from exchange.ledger.claims import insurance_accounts, margin_pools
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, OWN_ACCOUNTS, RECEIVED
+from exchange.model.store.namespaces import INBOX, MARKS, MOVES, OUTBOX, OWN_ACCOUNTS, RECEIVED
 from exchange.model.store.shard_moves import RUNNING, Move
 from exchange.model.units import DAY_NS
 from exchange.services.funding.accounts import refused
@@ -39,6 +39,7 @@ from exchange.services.runtime.lookups import timestamp
 
 CHUNK_NODES = 64
 CHECK_S = 60.0
+LAST_NUMBER = "liabilities"
 Balances = defaultdict[str, Counter[str]]
 """Cash units by asset and MEMBER/ACCOUNT."""
 
@@ -112,7 +113,16 @@ class Publisher:
         for owed in balances.values():
             for owner in own:
                 del owed[owner]
-        return await self._store.write(partial(self._save, balances, events))
+        number = await self._next_number()
+        return await self._store.write(partial(self._save, number, balances, events))
+
+    async def _next_number(self) -> int:
+        """It is in the log before it is signed, so a store that goes back reuses none."""
+        ((stored,),) = await self._store.rows(sa.select(sa.func.max(STATEMENTS.c.number)))
+        logged = self._ctx.records.decoded_or(MARKS, LAST_NUMBER, int, 0)
+        number = max(stored or 0, logged or 0) + 1
+        await self._ctx.put_record(MARKS, LAST_NUMBER, msgspec.json.encode(number))
+        return number
 
     async def _traffic(self) -> list[object] | None:
         """A value that changes when anything moves between shards; None while something does."""
@@ -124,12 +134,9 @@ class Publisher:
         return [list(x.items(space)) for x in every for space in (RECEIVED, INBOX, MOVES)]
 
     def _save(
-        self, balances: Balances, events: list[str], db: sa.Connection
+        self, number: int, balances: Balances, events: list[str], db: sa.Connection
     ) -> pb.SignedLiabilities:
-        number, now = (
-            (db.scalar(sa.select(sa.func.max(STATEMENTS.c.number))) or 0) + 1,
-            time.time_ns(),
-        )
+        now = time.time_ns()
         # Unary plus drops debts, which must not reduce what is owed to others.
         totals = {
             x: _save_tree(db, number, x, owed) for x in sorted(balances) if (owed := +balances[x])
@@ -214,10 +221,13 @@ def _path(db: sa.Connection, one: sa.Row[Any]) -> list[str]:
 
 
 def _statement(number: int, db: sa.Connection) -> sa.Row[Any] | None:
-    newest = db.execute(STATEMENTS.select().order_by(STATEMENTS.c.number.desc()).limit(1)).first()
-    if number > (newest.number if newest else 0):
+    query = STATEMENTS.select().order_by(STATEMENTS.c.number.desc()).limit(1)
+    row = db.execute(query).first()
+    if row and 0 < number < row.number:
+        row = db.execute(query.filter_by(number=number)).first()
+    if number and not (row and row.number == number):
         raise ClientFault("NOT_FOUND", f"there is no statement {number}; leave the number out")
-    return db.execute(STATEMENTS.select().filter_by(number=number)).one() if number else newest
+    return row
 
 
 def _message(row: sa.Row[Any]) -> pb.SignedLiabilities:

@@ -9,6 +9,7 @@ import asyncio
 import time
 from collections.abc import Sequence
 from functools import partial
+from typing import Any, NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -23,6 +24,7 @@ from exchange.model.store.namespaces import ASSETS, POSTINGS, SHORTFALLS
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.schedule.moments import field_date
+from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
@@ -34,16 +36,34 @@ from exchange.services.funding.reconciliation.verdict import (
     SURPLUS,
     UNAVAILABLE,
     judge,
+    rounding_of,
 )
 from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
-from exchange.services.funding.stops import UNASSIGNED, Shortfall, asset_stops, shortfall
+from exchange.services.funding.stops import (
+    LIVE,
+    STATEMENT,
+    UNASSIGNED,
+    Shortfall,
+    asset_stops,
+    remedy,
+    shortfall,
+    stop_text,
+)
 from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
 from exchange.services.runtime.lookups import timestamp
 
-LIVE, STATEMENT = "custodian", "statement"
+LEDGER_S = 20.0
 SHOWN_MAX = 20
 SOON_S = 60.0
 """Until the first run, and between runs while something is wrong."""
+
+
+class _Run(NamedTuple):
+    """`today` is the business date, for a statement's rows that have none."""
+
+    by_staff: bool = False
+    needs_approval: bool = False
+    today: str = ""
 
 
 class Reconciler:
@@ -56,23 +76,40 @@ class Reconciler:
         self._silent: dict[str, str] = {}
 
     async def results(self) -> list[pb.Reconciliation]:
-        """The newest of each asset, custodian and source."""
-        rows = await self._books.store.rows(RECONCILIATIONS.select().order_by("key"))
-        return [pb.Reconciliation.FromString(row.result) for row in rows]
+        """The newest of each asset, custodian and source. The log's shortfalls override them."""
+        rows, records = await self._books.store.rows(RECONCILIATIONS.select()), self._ctx.records
+        found = {row.key: pb.Reconciliation.FromString(row.result) for row in rows}
+        for key, _ in records.items(SHORTFALLS):
+            row, short = found.get(key), shortfall(records, key) or Shortfall()
+            if not row or (row.result in {MATCHED, EXPLAINED} and not short.covered_by):
+                found[key] = row = pb.Reconciliation(result=SHORTFALL, date=short.date)
+                row.asset, _, rest = key.partition("/")
+                row.custodian, _, row.source = rest.partition("/")
+                row.unexplained = cash_text(-short.amount)
+        for key, row in found.items():
+            row.stop = stop_text(records, key)
+        return [found[key] for key in sorted(found)]
 
     async def ask(self, only: str = "", *, by_staff: bool) -> list[pb.Reconciliation]:
         """Reconcile with the custodians' own answers, for one asset or all."""
         only, found = only and terms_of(self._ctx.records, only).asset, []
-        for (asset, name), network in sorted((await self._holdings()).items()):
+        holdings: dict[tuple[str, str], str | None] = {**await self._holdings()}
+        if by_staff:  # show also what only a statement can check
+            booked = await self._booked(only)
+            holdings |= {key: holdings.get(key) for key in booked if key[1] != UNASSIGNED}
+        for (asset, name), network in sorted(holdings.items()):
             if only in {"", asset}:
                 found.append(row := pb.Reconciliation(asset=asset, custodian=name, source=LIVE))
                 async with self._running:
                     await self._ask(row, network, by_staff=by_staff)
         async with self._running:
             answered = {row.asset for row in found if row.result != UNAVAILABLE}
-            return found + await self._check_unassigned(answered)
+            found += await self._check_unassigned(answered)
+        return [row for row in found if only in {"", row.asset}]
 
-    async def check(self, statement: Sequence[pb.StatedBalance]) -> list[pb.Reconciliation]:
+    async def check(
+        self, statement: Sequence[pb.StatedBalance], *, needs_approval: bool
+    ) -> list[pb.Reconciliation]:
         """Reconcile with a statement. No result is kept unless every row is valid."""
         if len(statement) > ASSETS_MAX:
             raise invalid(
@@ -82,10 +119,17 @@ class Reconciler:
         async with self._running:
             since_ns = await self._begin()
             names = {name for _, name in (*holdings, *await self._booked())} - {UNASSIGNED}
+            today = ""
+            if not all(stated.date for stated in statement):
+                today = (await self._ledger(GetBalanceSheetRequest())).date
             for number, stated in enumerate(statement, 1):
                 try:
                     row = self._stated(stated, names)
-                    if found.setdefault(_key(row), row) is not row:
+                    if (first := found.setdefault(_key(row), row)).date != row.date:
+                        raise invalid(
+                            "date", f"{row.asset} has two dates; import one day at a time"
+                        )
+                    if first is not row:
                         raise invalid("asset", f"{row.asset} is listed twice; give one total")
                     if network := holdings.get((row.asset, row.custodian)):
                         await self._balance(row, network)  # brings network fees up to date
@@ -94,7 +138,9 @@ class Reconciler:
                     where = f"row {stated.row or number}"
                     raise invalid("statement", f"{where}, {error.message}") from error
             for row in found.values():
-                await self._keep(row, by_staff=True)
+                await self._keep(
+                    row, _Run(by_staff=True, needs_approval=needs_approval, today=today)
+                )
         return list(found.values())
 
     async def keep_reconciling(self) -> None:
@@ -119,11 +165,14 @@ class Reconciler:
 
     def report(self) -> None:
         """Raise or clear the alarm."""
-        reasons = [stop.reason for stop in asset_stops(self._ctx.records)]
+        records = self._ctx.records
+        reasons = [stop.reason for stop in asset_stops(records)]
+        found = {key: shortfall(records, key) for key, _ in records.items(SHORTFALLS)}
+        remedies = {remedy(key, one) for key, one in found.items() if one and not one.is_accepted}
         text = (
-            f"{some_of(reasons)}, so automatic payouts are stopped. Find the money or book the "
-            "loss with `exctl ledger move`, then repeat `exctl funding reconcile`. To pay anyway, "
-            "run `exctl funding release ASSET`"
+            f"{some_of(reasons)}, so automatic payouts are stopped until "
+            f"{some_of(sorted(remedies))}. Find missing money or book the loss with "
+            "`exctl ledger move`. To pay anyway, run `exctl funding release ASSET`"
         )
         self._ctx.alarm("shortfall", text if reasons else "")
 
@@ -136,9 +185,23 @@ class Reconciler:
         current = {(one.asset, one.custodian): one.network for one in terms if one}
         return {(one.asset, one.custodian): one.network for one in used} | current
 
+    async def _ledger(self, request: Any) -> Any:
+        """Call the clearing service. An outage is a refusal, which clients do not retry."""
+        try:
+            return await asyncio.wait_for(self._ctx.client.call(request), LEDGER_S)
+        except InvalidRequestError:
+            raise
+        except (ClientError, TimeoutError) as error:
+            why = (
+                error.message if isinstance(error, ClientError) else f"no answer in {LEDGER_S:g} s"
+            )
+            raise refused(
+                f"the clearing service gave no ledger: {why}; see `exctl status`"
+            ) from error
+
     async def _booked(self, asset: str = "", date: str = "") -> dict[tuple[str, str], int]:
         """What the ledger has, by asset and custodian."""
-        ledger = await self._ctx.client.call(ListHouseAccountsRequest(asset=asset, date=date))
+        ledger = await self._ledger(ListHouseAccountsRequest(asset=asset, date=date))
         return {
             (one.asset, one.name.removeprefix(CUSTODY)): cash_amount(one.amount, "books")
             for one in ledger.balances
@@ -151,12 +214,12 @@ class Reconciler:
         booked, found = await self._booked() if assets else {}, []
         equities: dict[str, int] = {}
         if any(booked.get((asset, UNASSIGNED), 0) > 0 for asset in assets):
-            sheets = (await self._ctx.client.call(GetBalanceSheetRequest())).sheets
+            sheets = (await self._ledger(GetBalanceSheetRequest())).sheets
             equities = {one.asset: cash_amount(one.equity, "equity") for one in sheets}
         for asset in sorted(assets):
             row = pb.Reconciliation(asset=asset, custodian=UNASSIGNED, source=LIVE, result=MATCHED)
             if (amount := booked.get((asset, UNASSIGNED), 0)) <= 0:
-                await self._books.exclusively(partial(self._stop_or_resume, row, by_staff=False))
+                await self._books.exclusively(partial(self._stop_or_resume, row, _Run()))
                 await self._books.store.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
                 continue
             row.books, row.held, row.difference = cash_text(amount), "0", cash_text(-amount)
@@ -166,7 +229,7 @@ class Reconciler:
                 row.result, row.unexplained = EXPLAINED, "0"
                 row.note += "; the venue's equity covers it"
             row.time.CopyFrom(timestamp(time.time_ns()))
-            await self._keep(row, by_staff=False)
+            await self._keep(row, _Run())
             found.append(row)
         self.report()
         return found
@@ -189,19 +252,20 @@ class Reconciler:
         await self._books.post_all()
         return since_ns
 
-    async def _ask(self, row: pb.Reconciliation, network: str, *, by_staff: bool) -> None:
+    async def _ask(self, row: pb.Reconciliation, network: str | None, *, by_staff: bool) -> None:
         since_ns = await self._begin()
         self._silent.pop(_key(row), None)
-        if (held := await self._balance(row, network)) is not None:
+        if network is not None and (held := await self._balance(row, network)) is not None:
             row.held = cash_text(held)
             await self._compare(row, since_ns)
-            await self._keep(row, by_staff=by_staff)
+            await self._keep(row, _Run(by_staff))
             return
         # A custodian that has never answered may be older than the instruction.
         earlier = RECONCILIATIONS.select().filter_by(key=_key(row))
         if row.custodian in self._custodians and await self._books.store.rows(earlier):
             self._silent[_key(row)] = row.note or f"{row.custodian} no longer reports {row.asset}"
         row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
+        row.stop = stop_text(self._ctx.records, _key(row))
 
     async def _balance(self, row: pb.Reconciliation, network: str) -> int | None:
         """Ask the custodian, and post its network fees. A failure becomes the row's note."""
@@ -209,7 +273,7 @@ class Reconciler:
         try:
             answer = await custodian.balance(row.asset, network) if custodian else None
         except CustodyUnavailable as error:
-            row.note = error.message
+            row.note, row.failed = error.message, row.source == LIVE
             return None
         if answer and self._costs.get(key) != answer.costs:
             self._costs.pop(key, None)
@@ -222,13 +286,15 @@ class Reconciler:
     async def _compare(self, row: pb.Reconciliation, since_ns: int) -> None:
         books, name = self._books, row.custodian
         booked = (await self._booked(row.asset, row.date)).get((row.asset, name), 0)
-        flights = []
-        if difference := cash_amount(row.held, "balance") - booked:
-            custodian = self._custodians.get(name) if row.source == LIVE else None
+        flights, held, is_live = [], cash_amount(row.held, "balance"), row.source == LIVE
+        if difference := held - booked:
+            custodian = self._custodians.get(name) if is_live else None
             flights = await flights_now(books, name, row.asset, since_ns, custodian)
             if row.date:
                 flights = await flights_on(books, name, row.asset, row.date, flights)
-        verdict = judge(difference, flights)
+        fees = -sum(one.amount for one in flights if one.id == f"{name}/{row.asset}")
+        rounding = 0 if is_live else rounding_of(held)
+        verdict = judge(difference, flights, is_live=is_live, rounding=rounding, fees=fees)
         row.result, row.books, row.difference = (
             verdict.result,
             cash_text(booked),
@@ -239,37 +305,40 @@ class Reconciler:
             row.in_flight.add(id=one.id, amount=cash_text(one.amount))
         row.time.CopyFrom(timestamp(time.time_ns()))
 
-    async def _keep(self, row: pb.Reconciliation, *, by_staff: bool) -> None:
+    async def _keep(self, row: pb.Reconciliation, run: _Run) -> None:
         def save(db: sa.Connection) -> None:
             db.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
             db.execute(
                 RECONCILIATIONS.insert().values(key=_key(row), result=row.SerializeToString())
             )
 
-        await self._books.exclusively(partial(self._stop_or_resume, row, by_staff=by_staff))
+        await self._books.exclusively(partial(self._stop_or_resume, row, run))
+        row.stop = row.stop or stop_text(self._ctx.records, _key(row))
         self.report()
         await self._books.store.write(save)
 
-    async def _stop_or_resume(self, row: pb.Reconciliation, *, by_staff: bool) -> None:
-        ctx, key = self._ctx, _key(row)
+    async def _stop_or_resume(self, row: pb.Reconciliation, run: _Run) -> None:
+        ctx, key, date = self._ctx, _key(row), row.date or run.today
         await ctx.home.sync()
-        old = shortfall(ctx.records, key)
-        is_outdated = bool(old and row.date and row.date < old.date)
+        new = old = shortfall(ctx.records, key)
+        if old and row.date and row.date < old.date:
+            return
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
-        is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and by_staff)
-        if row.result == SHORTFALL and not is_outdated:
-            amount = -cash_amount(row.unexplained, "unexplained")
-            new = Shortfall(amount, row.date or f"{row.time.ToDatetime():%Y-%m-%d}")
+        is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
+        if row.result == SHORTFALL:
+            new = Shortfall(amount := -cash_amount(row.unexplained, "unexplained"), date)
             if old and amount <= old.amount:  # payments in flight may only make it look smaller
-                amount = old.amount if row.in_flight else amount
-                new = Shortfall(amount, row.date or old.date, old.is_accepted)
-            if new != old:
-                await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
-        elif old and is_covered and not is_outdated:
+                new = Shortfall(old.amount if row.in_flight else amount, date, old.is_accepted)
+        elif old and is_covered and run.needs_approval and not old.is_accepted:
+            stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
+            new = Shortfall(old.amount, old.date, covered_by=stated)
+        elif old and is_covered:
             await ctx.home.client.delete_record(SHORTFALLS, key)
             await ctx.home.sync()
-            lacked = f"{cash_text(old.amount)} {row.asset}"
+            lacked, row.stop = f"{cash_text(old.amount)} {row.asset}", "the stop has ended"
             await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
+        if new != old:
+            await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
 
 
 def _key(row: pb.Reconciliation) -> str:

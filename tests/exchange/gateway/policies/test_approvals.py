@@ -127,6 +127,7 @@ def test_every_rpc_that_moves_money_can_wait():
     moving = [x for x in all_rpcs() if x.rules.permission in {"funds", "clearing", "trade_adjust"}]
     assert {x.name for x in moving if not (x.rules.read or x.rules.approval)} == {
         "PublishLiabilities",
+        "ReconcileCustody",  # a statement leaves its stop to ReleasePayouts, which can wait
         "ReviewPayment",  # is the second person's step
         "SendFunds",  # the owner stays the same
     }

@@ -78,7 +78,7 @@ async def test_stops_and_reversals_follow_the_customer(bank, desk):
     async def release():
         with pytest.raises(ClientError, match="a deposit of mm1/ann was reversed"):
             await bank.withdraw("1")
-        (stop,) = (await bank.staff("ListPayoutStops")).stops
+        (stop,) = (await bank.staff("ListPayoutStops", target="alice/ann")).stops
         await bank.staff("ReleasePayouts", target="mm1/ann", version=stop.version)
 
     await bank.report(incoming("a", "1"))

@@ -9,8 +9,9 @@ from decimal import Decimal
 import pytest
 
 from exchange.errors import OperatorFault
+from exchange.services.funding.reconciliation import reconciler
 from exchange.services.funding.reconciliation.statement import read_statement
-from exchange.services.funding.reconciliation.verdict import Flight, judge
+from exchange.services.funding.reconciliation.verdict import Flight, judge, rounding_of
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.waiting import eventually
@@ -23,7 +24,7 @@ from tests.waiting import eventually
         (-30, ("explained", "b", 0)),
         (-40, ("explained", "ab", 0)),
         (-5, ("explained", "ac", 0)),
-        (-11, ("unclear", "abc", 0)),
+        (-11, ("unclear", "abc", -11)),
         (-41, ("shortfall", "ab", -1)),
         (7, ("surplus", "c", 2)),
     ],
@@ -31,6 +32,16 @@ from tests.waiting import eventually
 def test_verdicts(difference, expected):
     result, used, rest = judge(difference, [Flight("a", -10), Flight("b", -30), Flight("c", 5)])
     assert (result, "".join(one.id for one in used), rest) == expected
+
+
+def test_a_statement_is_unclear_only_if_the_search_is_incomplete():
+    later = [Flight(str(x), x) for x in (-1000, 700, -6100, -3000)]
+    assert judge(-8100, later, is_live=False) == ("shortfall", (), -8100)
+    assert judge(-8401, later, is_live=False, rounding=1).result == "explained"
+    assert judge(-1003, [*later, Flight("gas", -9)], is_live=False, fees=9).result == "unclear"
+    many = [Flight(str(n), -(2**n)) for n in range(1, 20)]
+    assert judge(-7, many, is_live=False) == ("unclear", many, -7)
+    assert [rounding_of(x) for x in (0, 10**15, 10**15 + 1, -(10**17))] == [0, 9, 0, 999]
 
 
 def test_statements_as_spreadsheets_save_them(tmp_path):
@@ -60,7 +71,7 @@ async def asked(d):
 
 async def waits(d, key):
     async def is_noted():
-        return "paused" in (await d.reaches(key, "approved")).note
+        return "reconciled custody" in (await d.reaches(key, "approved")).note
 
     await eventually(is_noted)
 
@@ -164,18 +175,22 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         assert not alarms(d)
         assert "matched" in await run(f"USD,1000,{day}")
         assert f"{early} -100" in await run(f"USD,900,{day}")
+        assert "two dates" in await run(f"USD,1000,{day}", "USD,1,2001-01-01", code=1)
+        assert "shortfall" in await run(f"USD,950,{day}", code=5)
         await run(f"USD,700,{day}", code=5)
         assert "manual lacks 200 USD" in alarms(d)["shortfall"]
         await d.reaches(await d.withdraw("10", asset="USD"), "review")
 
-        await run(f"USD,699,{(await d.staff('GetBalanceSheet')).date}", code=5)
-        await run(f"USD,1000,{day}")
+        await run("USD,699,", code=5)
+        assert "stopped until" in await run(f"USD,1000,{day}")
+        assert "reconcile FILE" in alarms(d)["shortfall"]
         assert "manual lacks 1 USD" in alarms(d)["shortfall"]
-        await run("USD,700,")
+        assert "the stop has ended" in await run("USD,700,")
         assert not alarms(d)
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
 
 
+@pytest.mark.slow
 async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
     async with funded(tmp_path, "clearing") as d:
 
@@ -194,7 +209,70 @@ async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
 
         move = {"source": "custody:unassigned", "target": "custody:cold", "reason": "found"}
         await call(d.v.context("funding").client, "MoveHouseFunds", asset="BTC", amount="5", **move)
-        assert await results(asset="BTC") == [vault]
+        assert await results(asset="BTC") == [("cold", "unavailable", ""), vault]
         await d.reaches(key, "completed")
         statement = [{"asset": "BTC", "balance": "4", "custodian": "cold"}]
         assert await results(statement=statement) == [("cold", "shortfall", "-1")]
+
+
+async def stated(d, balance):
+    statement = [{"asset": "BTC", "balance": balance}]
+    return (await d.staff("ReconcileCustody", statement=statement)).results[0]
+
+
+@pytest.mark.slow
+async def test_one_persons_statement_ends_no_stop_that_needs_two(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "20.000437901496399332"))
+        second = d.v.client(token=await d.v.user_token("second", "admin"))
+        await d.admin.require_approval(["cash"])
+        assert (await stated(d, "20.0004379014963")).result == "matched"
+        assert (await stated(d, "20.0004379014962")).result == "shortfall"
+        for balance in ("200", "20.0004379014964"):
+            assert "until a second person" in (await stated(d, balance)).stop
+        await waits(d, key := await d.withdraw("0.6"))
+        await exctl(d.v, "funding", "release", "BTC", code=1)
+        (held,) = (await d.admin.list_approvals()).approvals
+        assert "a statement of 20.0004379014964" in held.summary
+        await second.decide_approval(held.id, approve=True)
+        await d.reaches(key, "completed")
+        (row,) = (await d.staff("ListReconciliations")).results
+        assert (row.result, row.stop) == ("matched", "")
+
+
+@pytest.mark.slow
+async def test_an_old_store_hides_no_shortfall_and_repeats_no_proof_number(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "10"))
+        await stated(d, "10")
+        await d.staff("PublishLiabilities")
+        await d.v.stop("funding")
+        shutil.copytree(store := d.v.context("funding").data_dir, tmp_path / "old")
+        await d.v.restart("funding")
+        await stated(d, "9")
+        await d.staff("PublishLiabilities")
+        await d.v.stop("funding")
+        shutil.rmtree(store)
+        shutil.copytree(tmp_path / "old", store)
+        await d.v.restart("funding")
+        assert "shortfall" in await exctl(d.v, "funding", "reconciliations")
+        await d.staff("PublishLiabilities")
+        shown = await exctl(d.v, "liabilities", "verify", "--member", "bob")
+        assert "statement 3 includes no balance" in shown
+        assert "no statement 2" in await exctl(d.v, "liabilities", "show", "--number", 2, code=1)
+
+        for status in ("completed", "failed"):
+            await d.report(incoming("b", "1", account="bob/bob", status=status))
+        assert "bob/bob are no longer" in await exctl(d.v, "funding", "release", "bob")
+
+
+@pytest.mark.slow
+async def test_a_run_names_what_is_down(tmp_path, monkeypatch):
+    async with funded(tmp_path, "clearing") as d:
+        d.wallet.received = 0
+        assert "import a statement" in await exctl(d.v, "funding", "reconcile")
+        d.wallet.is_down = True
+        assert "HTTP 503" in await exctl(d.v, "funding", "reconcile", code=5)
+        monkeypatch.setattr(reconciler, "LEDGER_S", 0)
+        shown = await exctl(d.v, "funding", "reconcile", code=1)
+        assert "clearing service gave no ledger: no answer" in shown

@@ -92,7 +92,8 @@ async def test_staff_reverse_a_wire_and_no_transfer_gets_around_the_stop(tmp_pat
 
         await d.settle(one.id, "completed", reference="wire")
         assert one.id in await exctl(v, "funding", "stops")
-        await exctl(v, "funding", "release", "alice/ann")
+        assert "'alice' is not stopped" in await exctl(v, "funding", "release", "alice", code=2)
+        assert "alice/ann are no longer" in await exctl(v, "funding", "release", "alice/ann.bot")
         await d.withdraw("100", asset="USD")
         await d.admin.require_approval(["cash"])
         assert await refusal(d.settle(one.id, "reversed")) == "APPROVAL_REQUIRED"

@@ -28,8 +28,9 @@ const COLUMNS = [
   figure("Held", "held"),
   figure("Unexplained", "unexplained"),
   long("In flight", flights),
+  long("Payouts", (row) => row.stop),
   { title: "Source", value: ({ source, date }) => `${source} ${date}` },
-  { title: "Checked (UTC)", value: (row) => moment(row.time) },
+  { title: "Checked (UTC)", value: (row) => row.time && moment(row.time) },
 ];
 
 export function Reconciliation({ assets = [], mayAct }) {
@@ -39,6 +40,7 @@ export function Reconciliation({ assets = [], mayAct }) {
     const missing = results.filter(({ result }) => result === "unavailable");
     const names = missing.map(({ asset, custodian }) => `${asset} at ${custodian}`);
     if (names.length) toast(`No balance was reported for ${names.join(", ")}.`, "warn");
+    for (const { asset, stop } of results) if (stop) toast(`${asset}: ${stop}.`, "warn");
     reload();
   }
   const text = "A shortfall stops the automatic payouts of its asset.";
