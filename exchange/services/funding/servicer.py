@@ -23,7 +23,15 @@ from exchange.services.funding.callbacks import apply_callback
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.customer_desk import CustomerDesk
 from exchange.services.funding.liabilities.publisher import Publisher
-from exchange.services.funding.payment import COMPLETED, FAILED, OPEN, REVERSED, UNDONE, from_row
+from exchange.services.funding.payment import (
+    COMPLETED,
+    FAILED,
+    OPEN,
+    PENDING,
+    REVERSED,
+    UNDONE,
+    from_row,
+)
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reconciliation.reconciler import Reconciler
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
@@ -219,7 +227,10 @@ class Servicer(CustomerDesk):
             is_open = (
                 column.state.in_(OPEN) | column.is_unbooked if "open" in states else sa.false()
             )
-            query = query.where(column.state.in_(states) | is_open)
+            is_due = (column.kind == DEPOSIT) & (column.state == COMPLETED) & column.is_unbooked
+            shown = sa.case((is_due, PENDING), else_=column.state)  # as `Payment.message` has it
+            is_stored = column.state.in_(states) | column.is_unbooked  # these have indexes
+            query = query.where((is_stored & shown.in_(states)) | is_open)
         if len(request.ids) > IDS_MAX:
             raise invalid("ids", f"{len(request.ids)} given; at most {IDS_MAX} are allowed")
         if ids := [line(key, "ids") for key in request.ids]:

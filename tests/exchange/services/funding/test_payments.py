@@ -9,6 +9,7 @@ import shlex
 import pytest
 
 from exchange.client import ClientError
+from exchange.services.funding.books import Books
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.identity.schema import TRANSFERS
 from tests.customer_rig import enrolled
@@ -279,3 +280,16 @@ async def test_so_does_an_insurance_funds(d):
     ):
         await exctl(d.v, *shlex.split(line))
     await d.reaches(await d.withdraw("1"), "review")
+
+
+async def test_a_deposit_is_listed_as_completed_only_once_the_account_has_it(d, monkeypatch):
+    listed, book = {}, vars(Books)["_book"]
+
+    async def look_first(books, payment):
+        for state in ("pending", "completed"):
+            listed[state] = len((await d.staff("ListDeposits", states=[state])).payments)
+        await book(books, payment)
+
+    monkeypatch.setattr(Books, "_book", look_first)
+    await d.report(incoming("a", "10"))
+    assert listed == {"pending": 1, "completed": 0}
