@@ -141,7 +141,9 @@ class Reconciler:
                 await self._keep(
                     row, _Run(by_staff=True, needs_approval=needs_approval, today=today)
                 )
-        return list(found.values())
+            assets = {row.asset for row in found.values()}
+            by_hand = await self._check_unassigned(assets)
+        return [*found.values(), *(row for row in by_hand if row.asset in assets)]
 
     async def keep_reconciling(self) -> None:
         """Follow the schedule until cancelled."""

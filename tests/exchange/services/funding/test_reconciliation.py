@@ -123,9 +123,11 @@ async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
 async def test_the_schedule_raises_no_false_alarm_under_traffic(tmp_path, caplog):
     async with funded(tmp_path, "clearing", reconcile=True, reconcile_s=0.05) as d:
         wallet = d.wallet
+        await d.terms(auto_limit="1000", deposit_fee="1")
+        await d.report(incoming("its fee pays the first network fees", "2"))
         await d.terms(auto_limit="1000")
         await eventually(lambda: wallet.calls > 2)  # it does not know the instruction yet
-        wallet.received = 0
+        wallet.received = 2
 
         async def customer(name):
             for n in range(2, 14):
@@ -213,6 +215,9 @@ async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
         await d.reaches(key, "completed")
         statement = [{"asset": "BTC", "balance": "4", "custodian": "cold"}]
         assert await results(statement=statement) == [("cold", "shortfall", "-1")]
+        await d.admin.adjust_cash("alice", "ann", "USD", "7", reason="cover")
+        statement = [{"asset": "USD", "balance": "0"}]
+        assert (await results(statement=statement))[1:] == [("unassigned", "shortfall", "-7")]
 
 
 async def stated(d, balance):
