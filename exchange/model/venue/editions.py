@@ -50,6 +50,9 @@ DEFAULTS: Final = {
     "binance_checks_stops": Default(
         _FROM_03, "a Binance stop that would trigger at once is refused"
     ),
+    "fund_withdrawals": Default(
+        _FROM_04, "an insurance fund's withdrawal needs a review, and equity that covers it"
+    ),
     "binance_resends": Default(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
     ),

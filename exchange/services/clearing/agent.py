@@ -7,6 +7,7 @@ import heapq
 import time
 from contextlib import suppress
 from copy import copy
+from functools import partial
 from typing import NamedTuple
 
 from exchange.api.v1 import clearing_service_pb2 as pb
@@ -26,7 +27,7 @@ from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
 from exchange.services.clearing import timetable
-from exchange.services.clearing.accounting.solvency import insolvency
+from exchange.services.clearing.accounting.solvency import insolvency, real_assets
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import valuation_price
@@ -131,7 +132,8 @@ class Agent:
             return min(pause_s, wait_s)
         for name, problem in (await self._keeper.look(debt_alarms)).items():
             self._ctx.alarm(name, problem)
-        self._ctx.alarm("insolvent", await self._keeper.look(insolvency))
+        check = partial(insolvency, real_assets(self._ctx.records))
+        self._ctx.alarm("insolvent", await self._keeper.look(check))
         self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
         return pause_s
 

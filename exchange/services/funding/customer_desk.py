@@ -22,7 +22,6 @@ from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound
 from exchange.services.funding.accounts import (
     bring_home,
-    is_the_venues,
     owner_of,
     refused,
     require_no_kill_switch,
@@ -136,7 +135,7 @@ class CustomerDesk:
             current = terms_of(self._ctx.records, new.asset)
             is_small = await self._admit(new, current) <= current.auto_limit
             is_approved = is_small and is_verified and self._is_own(new.account_id, caller)
-            if is_the_venues(self._ctx, new.account_id) or (
+            if self._payouts.own_money.is_guarded(new.account_id) or (
                 new.custodian == MANUAL and is_short(self._ctx.records, new.asset)
             ):
                 is_approved = False

@@ -13,7 +13,6 @@ from exchange.rpc.access.permissions import denied
 from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.custody import CustodyUnavailable, Outcome
-from exchange.services.funding.own_money import require_equity
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -67,7 +66,7 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
         why = f"{one.id} cannot be approved: {hold.message}; resolve that first, or reject it"
         raise ClientFault(hold.reason, why) from None
     await withdrawable(ctx, one)  # a bust or restore may have left the account in debt
-    await require_equity(books, one)
+    await payouts.own_money.require_equity(one)
     return await change(state=APPROVED, is_approved=True, note=note)
 
 

@@ -2,38 +2,71 @@
 
 from __future__ import annotations
 
-from exchange.api.v1.accounting_service_pb2 import GetBalanceSheetRequest
+import time
+from collections.abc import Sequence
+
+from exchange.api.v1.accounting_service_pb2 import AssetSheet, GetBalanceSheetRequest
 from exchange.client import UnavailableError
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
+from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES, OWN_ACCOUNTS
+from exchange.model.venue.editions import default_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.services.funding.accounts import is_the_venues, refused
 from exchange.services.funding.books import Books
+from exchange.services.funding.config import SANDBOX
 from exchange.services.funding.payment import APPROVED, SENDING, UNKNOWN, Payment
 from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.stops import UNASSIGNED
+
+PAUSE_S = 60.0
+"""After clearing gave no answer. All payments wait while it is asked."""
 
 
-async def require_equity(books: Books, one: Payment) -> None:
-    """Refuse to approve or pay more of the venue's own withdrawals than it can spare."""
-    ctx = books.ctx
-    account = ctx.directory.account(one.account_id)
-    if (account and account.independent) or not is_the_venues(ctx, one.account_id):
-        return
-    if not ctx.records.count(CLEARING_RULES) and not ctx.records.count(CLEARING_REQUESTS):
-        return  # clearing has never run, so there is no balance sheet
-    try:
-        sheets = (await ctx.client.call(GetBalanceSheetRequest(asset=one.asset))).sheets
-    except UnavailableError as error:
-        why = "the clearing service gave none; see `exctl status`, and try again"
-        raise refused(f"{one.id} needs the balance sheet, and {why}") from error
-    earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
-    is_leaving = PAYMENTS.c.state.in_(earlier)
-    leaving = await books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
-    free = sum(cash_amount(sheet.equity, "equity") for sheet in sheets)
-    free -= sum(cash_amount(sheet.shortfall, "shortfall") for sheet in sheets)
-    free -= sum(x.net for x in leaving if is_the_venues(ctx, x.account_id))
-    if one.net > free:
-        raise refused(
-            f"{one.id} would pay out customers' money: the venue cannot spare "
-            f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"
-        )
+class OwnMoney:
+    """`require_equity` runs inside `Books.exclusively`."""
+
+    def __init__(self, books: Books) -> None:
+        self._books, self._ctx = books, books.ctx
+        self._ask_at = 0.0
+
+    def is_guarded(self, account_id: int) -> bool:
+        """Whether an account's withdrawals need a review and equity."""
+        ctx = self._ctx
+        if default_of(ctx.home.directory.edition, "fund_withdrawals"):
+            return is_the_venues(ctx, account_id)
+        return bool(ctx.records.version(OWN_ACCOUNTS, str(account_id)))
+
+    async def require_equity(self, one: Payment) -> None:
+        """Refuse to approve or pay more of the venue's own withdrawals than it can spare."""
+        ctx = self._ctx
+        account = ctx.directory.account(one.account_id)
+        if (account and account.independent) or not self.is_guarded(one.account_id):
+            return
+        if not ctx.records.count(CLEARING_RULES) and not ctx.records.count(CLEARING_REQUESTS):
+            return  # clearing has never run, so there is no balance sheet
+        free = 0
+        for sheet in await self._sheets(one):
+            free += cash_amount(sheet.equity, "equity") - cash_amount(sheet.shortfall, "shortfall")
+            for line in sheet.lines:
+                if line.name == f"custody:{UNASSIGNED}" and one.custodian != SANDBOX:
+                    free -= max(cash_amount(line.amount, "amount"), 0)
+        earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
+        is_leaving = PAYMENTS.c.state.in_(earlier)
+        leaving = await self._books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
+        if one.net > free - sum(x.net for x in leaving if is_the_venues(ctx, x.account_id)):
+            raise refused(
+                f"{one.id} would pay out customers' money: the venue cannot spare "
+                f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"
+            )
+
+    async def _sheets(self, one: Payment) -> Sequence[AssetSheet]:
+        why = "the clearing service gave none; see `exctl status`, and try again in a minute"
+        refusal = refused(f"{one.id} needs the balance sheet, and {why}")
+        if time.monotonic() < self._ask_at:
+            raise refusal
+        try:
+            answer = await self._ctx.client.call(GetBalanceSheetRequest(asset=one.asset))
+        except UnavailableError as error:
+            self._ask_at = time.monotonic() + PAUSE_S
+            raise refusal from error
+        return list(answer.sheets)

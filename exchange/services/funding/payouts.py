@@ -29,7 +29,7 @@ from exchange.services.funding.accounts import (
 from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
 from exchange.services.funding.fork_pause import ForkPause
-from exchange.services.funding.own_money import require_equity
+from exchange.services.funding.own_money import OwnMoney
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -61,7 +61,7 @@ class Payouts:
     def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
         self.books, self.custodians = books, custodians
         self._ctx, self._store = books.ctx, books.store
-        self.pause = ForkPause(books)
+        self.pause, self.own_money = ForkPause(books), OwnMoney(books)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
@@ -120,7 +120,7 @@ class Payouts:
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
-        await require_equity(self.books, payment)
+        await self.own_money.require_equity(payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
             version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)
             await self._store.write(lambda db: self._store.save_mark(db, HANDOVER, version))

@@ -80,7 +80,7 @@ def read(books: Books, request: pb.MoveHouseFundsRequest) -> Move:
 def require_funds(books: Books, move: Move, missing: int) -> None:
     """Refuse a move that its source cannot pay, or that would hand out customers' money.
 
-    `missing` is the asset's shortfall at custodians. This runs before a request is logged, and
+    `missing` is what no custodian holds of the asset. This runs before a request is logged, and
     never on replay: books that were opened at another event must still repeat every move.
     """
     source, target, asset, *_ = move
@@ -116,7 +116,15 @@ def require_funds(books: Books, move: Move, missing: int) -> None:
             for (name, unit), credit in closing.now(books).balances.items()
             if unit == asset and chart.section(name) == chart.EQUITY
         )
-        _require(move, free - missing, "after costs, bad debt and shortfalls, the venue can spare")
+        counted = (chart.INSURANCE, chart.OWN) if is_from_own else chart.INSURANCE
+        free -= sum(
+            amount
+            for (account, unit), amount in books.general.unpaid.items()
+            if unit == asset and books.general.name_of(account).startswith(counted)
+        )
+        _require(
+            move, free - missing, "after losses and what no custodian holds, the venue can spare"
+        )
 
 
 def plan(books: Books, request: pb.MoveHouseFundsRequest) -> Plan:

@@ -54,9 +54,9 @@ class AccountingServicer:
         else:
             answer = await keeper.look(partial(reports.balance_sheet, request=request))
         if not answer.closed:
-            missing = await self._shortfalls()
+            await self._ctx.home.sync()
             for sheet in answer.sheets:
-                sheet.shortfall = text(missing[sheet.asset])
+                sheet.shortfall = text(solvency.shortfall(self._ctx.records, sheet.asset))
         return answer
 
     async def ListJournalLines(self, request: pb.ListJournalLinesRequest, call: Call) -> Any:
@@ -100,7 +100,7 @@ class AccountingServicer:
 
     async def _checked(self, request: pb.MoveHouseFundsRequest) -> moves.Move:
         move = await self._keeper.look(partial(moves.read, request=request))
-        missing = (await self._shortfalls())[move.asset]
+        missing = await self._missing(move.asset)
         await self._keeper.look(partial(moves.require_funds, move=move, missing=missing))
         if move.source.account > 0:
             whose = owner(self._keeper.market, move.source.account)
@@ -120,9 +120,13 @@ class AccountingServicer:
         await keeper.open_ledger()
         return True
 
-    async def _shortfalls(self) -> Mapping[str, int]:
+    async def _missing(self, asset: str) -> int:
+        """What the books count, and no custodian holds."""
         await self._ctx.home.sync()
-        return solvency.shortfalls(self._ctx.records)
+        found, key = solvency.shortfall(self._ctx.records, asset), (chart.UNASSIGNED, asset)
+        if asset in solvency.real_assets(self._ctx.records):
+            found -= min(await self._keeper.look(lambda x: x.general.balances.get(key, 0)), 0)
+        return found
 
     async def _is_liquidating(self) -> bool:
         if not self._keeper.market.perpetuals:

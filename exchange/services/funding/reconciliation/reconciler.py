@@ -330,7 +330,8 @@ class Reconciler:
         if row.result == SHORTFALL:
             new = Shortfall(amount := -cash_amount(row.unexplained, "unexplained"), date)
             if old and amount <= old.amount:  # payments in flight may only make it look smaller
-                new = Shortfall(old.amount if row.in_flight else amount, date, old.is_accepted)
+                is_doubtful = row.in_flight or run.needs_approval
+                new = Shortfall(old.amount if is_doubtful else amount, date, old.is_accepted)
         elif old and is_covered and run.needs_approval and not old.is_accepted:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
             new = Shortfall(old.amount, old.date, covered_by=stated)

@@ -402,22 +402,44 @@ async def test_the_venue_withdraws_no_more_than_its_equity(desk):
         await call(desk.admin, "ReviewPayment", id=made.payment.id, decision="approve")
         return made.payment.id
 
+    with pytest.raises(ClientError, match="cannot spare 2 USD"):  # no custodian has the money
+        await withdraw("2")
+    with pytest.raises(ClientError, match="can spare 0 USD"):
+        await move(desk.admin, "mm1 bob 1")
+    await move(desk.admin, "custody:unassigned custody:manual 1070")
     first = await withdraw("60")
+    with pytest.raises(ClientError, match="can spare 8 USD"):
+        await move(desk.admin, "mm1 bob 9")
     with pytest.raises(ClientError, match="cannot spare 11 USD"):
         await withdraw("11")
     await withdraw("10")
 
-    await move(desk.admin, "custody:unassigned custody:manual 1070")
     await call(desk.admin, "ReconcileCustody", statement=[{"asset": "USD", "balance": "990"}])
     assert (await call(desk.admin, "GetBalanceSheet")).sheets[0].shortfall == "80"
     with pytest.raises(ClientError, match="cannot spare 60 USD"):
         await call(desk.admin, "ReviewPayment", id=first, decision="claim")
     with pytest.raises(ClientError, match="can spare 0 USD"):
         await move(desk.admin, "mm1 bob 1")
-    await move(desk.admin, "custody:manual house:other 80")
+    await move(desk.admin, "custody:manual house:other 1070")
     alarms = desk.venue.context("clearing").alarms
-    await eventually(lambda: "owes 10 USD more" in alarms.get("insolvent", ""))
+    await eventually(lambda: "owes 1000 USD more" in alarms.get("insolvent", ""))
     await desk.venue.stop("clearing")
     with pytest.raises(ClientError, match="needs the balance sheet"):
         await withdraw("1")
     await desk.venue.restart("clearing")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("edition", ["0.3", "0.4"])
+async def test_only_the_new_edition_holds_a_funds_withdrawal_to_the_equity(tmp_path, edition):
+    async with open_desk(tmp_path, "funding", edition=edition) as desk:
+        await call(desk.admin, "SetFundingAsset", terms={"asset": "USD", "deposit_address": "Bank"})
+        await perp.list_perpetual(desk.admin, fund="mm2")
+        await desk.cash("mm2", "500")
+        terms = {"member": "mm2", "asset": "USD", "amount": "500", "address": "office"}
+        made = await call(desk.admin, "CreateWithdrawal", **terms)
+        approval = call(desk.admin, "ReviewPayment", id=made.payment.id, decision="approve")
+        if edition == "0.4":
+            assert await refusal(approval) == "FAILED_PRECONDITION"
+        else:
+            assert (await approval).payment.state == "approved"
