@@ -63,18 +63,18 @@ def valuation(books: Books, pools: Iterable[Pool] | None = None) -> Amounts:
 
 def unsecured(books: Books) -> set[int]:
     """The accounts whose debts the venue never agreed to, or has seen fail."""
+    types = books.market.account_types
+    on_margin = {account for account, kind in types.items() if kind == AccountType.MARGIN}
     holders = {
         account
         for account, unit in chain(books.settled, books.pending)
+        if account in on_margin
         if (amount := books.total(account, unit)) > 0 or (amount and unit.startswith("#"))
     }
     found = set(books.general.reversed)
     found.update(*(books.market.accounts_of[member] for member in books.defaulted))
-    return found.union(
-        account
-        for account, kind in books.market.account_types.items()
-        if kind == AccountType.CASH or (kind == AccountType.MARGIN and account not in holders)
-    )
+    found.update(account for account, kind in types.items() if kind == AccountType.CASH)
+    return found | (on_margin - holders)
 
 
 def now(books: Books, pools: Iterable[Pool] | None = None) -> Closing:
