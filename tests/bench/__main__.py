@@ -39,6 +39,7 @@ from tests.bench.machine import machine
 from tests.bench.market_data_bench import bench_market_data
 from tests.bench.move_bench import bench_move
 from tests.bench.order_store_bench import bench_order_store
+from tests.bench.ouch_bench import bench_ouch
 from tests.bench.perpetual_bench import bench_perpetuals
 from tests.bench.pipeline_bench import bench_pipeline
 from tests.bench.recovery_bench import bench_recovery
@@ -61,6 +62,7 @@ SECTIONS: dict[str, Bench] = {
     "pipeline": lambda report, where, quick: bench_pipeline(report, where, quick=quick),
     "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
+    "ouch": lambda report, where, quick: bench_ouch(report, where, quick=quick),
     "shards": lambda report, where, quick: bench_shards(report, where, quick=quick),
     "move": lambda report, where, quick: bench_move(report, where, quick=quick),
     "fix": lambda report, where, quick: bench_fix(report, where, quick=quick),

@@ -100,7 +100,7 @@ class Report:
     ) -> None:
         """A figure of repeated runs where less is better; p99 is the largest."""
         median = statistics.median(samples)
-        self._add(name, (median, median, max(samples)), unit, len(samples), note=note)
+        self._add(name, (median, median, max(samples)), unit, len(samples), note=note, peers=peers)
 
     def skip(self, what: str, why: str) -> None:
         """Something that could not be measured here, and why."""

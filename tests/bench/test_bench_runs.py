@@ -27,6 +27,7 @@ NAMES = (
     "pipeline.replicated.n1000.orders_per_s",
     "replicated.stream.commit.p50_us",
     "replicated.stream.rate",
+    "ouch.maker_over_new",
     "core.reference.plain.commands_per_s",
     "core.reference.call_1000.entry.p50_us",
     "codec.decode.orders_per_s",

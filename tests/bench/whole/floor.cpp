@@ -22,6 +22,7 @@ namespace {
 using std::string;
 
 constexpr long FILE_BYTES = 64 << 20, RECORD_BYTES = 62, ENGINE_NS = 400;
+constexpr size_t TYPE_AT = 3, REQUEST_TOKEN_AT = 4, REPORT_TOKEN_AT = 12, TOKEN_BYTES = 14;
 
 void check(bool is_ok, const char* what) {
   if (is_ok) return;
@@ -72,9 +73,9 @@ void wait_for_standby(int peer) {
   check(recv(peer, &mark, 1, 0) == 1, "standby");
 }
 
-string packet(const char* type, int size) {
+string packet(const char* type, int size, char filler = ' ') {
   string text = string{0, char(size)} + type;
-  text.resize(size + 2, ' ');
+  text.resize(size + 2, filler);
   return text;
 }
 
@@ -104,9 +105,22 @@ int take_orders(int fd, string& unread, string& entry) {
   return orders;
 }
 
+// Appends the answer to a request. Every third new order also gets the two reports of a trade.
+void answer(const char* request, string& replies) {
+  static const string accepted = packet("SA", 67), replaced = packet("SU", 81),
+                      canceled = packet("SC", 29, 'U'),
+                      trade = packet("SE", 41, 'A') + packet("SE", 41, 'R');
+  static long entered = 0;
+  const char type = request[TYPE_AT];
+  const char* token = request + REQUEST_TOKEN_AT + (type == 'U' ? TOKEN_BYTES : 0);
+  const size_t start = replies.size();
+  replies += type == 'O' ? accepted : type == 'U' ? replaced : canceled;
+  std::memcpy(&replies[start + REPORT_TOKEN_AT], token, TOKEN_BYTES);
+  if (type == 'O' && ++entered % 3 == 0) replies += trade;
+}
+
 [[noreturn]] void run_primary(int listener, int peer, Log& log) {
   static char chunk[1 << 16];
-  const string accepted = packet("SA", 67), filled = accepted + packet("SE", 41) + packet("SE", 41);
   const int poll = epoll_create1(0);
   auto watch = [&](int fd) {
     epoll_event event{EPOLLIN, {.fd = fd}};
@@ -114,7 +128,7 @@ int take_orders(int fd, string& unread, string& entry) {
   };
   watch(listener);
   std::map<int, string> unread;
-  for (long total = 0;;) {
+  for (;;) {
     epoll_event events[512];
     string entry(sizeof(uint32_t), 0);
     std::vector<std::pair<int, int>> owed;
@@ -136,9 +150,10 @@ int take_orders(int fd, string& unread, string& entry) {
     log.commit(entry);
     if (peer >= 0) wait_for_standby(peer);
     run_engine(size / RECORD_BYTES);
+    const char* request = entry.data() + sizeof size;
     for (auto [fd, orders] : owed) {
       string replies;
-      while (orders--) replies += ++total % 3 ? accepted : filled;
+      for (; orders--; request += RECORD_BYTES) answer(request, replies);
       send_all(fd, replies);
     }
   }

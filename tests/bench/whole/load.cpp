@@ -1,20 +1,26 @@
 // Sends orders for ABC to a port on loopback, one session per login, and prints one line of JSON.
 //
-//   load ouch|fix|rest|grpc PORT SECONDS RATE WINDOW BATCH ORDERS USER:PASSWORD...
+//   load ouch|fix|rest|grpc PORT SECONDS RATE WINDOW BATCH ORDERS new|maker USER:PASSWORD...
 //
 // RATE > 0 is an open loop: so many orders a second, each timed from when it was due. With RATE 0
-// each session keeps WINDOW messages in flight. A write holds BATCH orders. ORDERS > 0 ends the run
-// early. Even sessions buy and odd ones sell; 82 % of the orders rest, and 18 % are IOC and cross.
+// each session keeps WINDOW messages in flight; with WINDOW 0 too, the sessions take turns and one
+// is in flight in all. A write holds BATCH orders. ORDERS > 0 ends the run early.
+//
+// In trades, even sessions buy and odd ones sell. The mixes:
+//   new    82 % of the orders rest, and 18 % are IOC and cross.
+//   maker  60 % replaces, 15 % cancels, 15 % new quotes, and 10 % orders that trade in pairs.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <array>
 #include <climits>
 #include <cmath>
 #include <memory>
 #include <random>
+#include <utility>
 #include <vector>
 
 #include "sessions.hpp"
@@ -22,6 +28,7 @@
 namespace {
 
 constexpr long NS_PER_S = 1'000'000'000, IDLE_NS = 20'000'000, SILENCE_NS = 20 * NS_PER_S;
+constexpr int MIDDLE_CENTS = 10'000, QUOTES = 8, TRADE_QTY = 50;
 
 long now(clockid_t clock = CLOCK_MONOTONIC) {
   timespec time;
@@ -33,7 +40,8 @@ struct Connection {
   int fd;
   bool buys;
   std::unique_ptr<Session> session;
-  std::deque<long> due;
+  std::deque<long> due = {};
+  std::array<Order, QUOTES> quotes = {};  // bids and offers in turn; a canceled one has no id
 
   void flush() {
     string& out = session->out;
@@ -53,10 +61,11 @@ struct Connection {
   }
 };
 
-std::unique_ptr<Session> open_session(string_view protocol, const string& name, const string& login) {
+std::unique_ptr<Session> open_session(string_view protocol, const string& run, size_t number,
+                                      const string& login) {
   string user = login.substr(0, login.find(':')), password = login.substr(user.size() + 1);
-  if (protocol == "ouch") return std::make_unique<Ouch>(user, password);
-  if (protocol == "fix") return std::make_unique<Fix>(name, user, password);
+  if (protocol == "ouch") return std::make_unique<Ouch>(run, user, password);
+  if (protocol == "fix") return std::make_unique<Fix>("L" + run + to_string(number), user, password);
   if (protocol == "rest") return std::make_unique<Rest>(login);
   if (protocol == "grpc") return std::make_unique<Grpc>(login);
   fail("unknown protocol " + string(protocol));
@@ -77,12 +86,14 @@ class Load {
         rate_(std::atof(arguments[4])),
         window_(std::atol(arguments[5])),
         batch_(std::atol(arguments[6])),
-        limit_(std::atol(arguments[7]) ? std::atol(arguments[7]) : LONG_MAX) {
-    for (const char* login : arguments.subspan(8)) {
+        limit_(std::atol(arguments[7]) ? std::atol(arguments[7]) : LONG_MAX),
+        is_maker_(arguments[8] == string("maker")) {
+    if (is_maker_ && arguments[1] != string("ouch")) fail("the maker's mix needs OUCH");
+    for (const char* login : arguments.subspan(9)) {
       size_t number = connections_.size();
       Connection& one = connections_.emplace_back(
           Connection{connect_to(std::atoi(arguments[2])), number % 2 == 0,
-                     open_session(arguments[1], "L" + run_ + to_string(number), login), {}});
+                     open_session(arguments[1], run_, number, login)});
       for (one.flush(); !one.session->is_ready; one.flush()) one.receive();
       epoll_event event{EPOLLIN, {&one}};
       epoll_ctl(poll_, EPOLL_CTL_ADD, one.fd, &event);
@@ -94,13 +105,14 @@ class Load {
     end_ = began_ + seconds_ * NS_PER_S;
     for (long left = rate_ ? 0 : window_; left--;)
       for (Connection& one : connections_) send_message(one, now());
+    if (!rate_ && !window_) send_message(next_in_turn(), now());
     for (long time = began_; is_sending(time) || long(waits_.size()) < sent_; time = now()) {
       long next = rate_ ? send_due(time) : LONG_MAX;
       if (time - swept > IDLE_NS) {
         swept = time;
         for (Connection& one : connections_) one.flush();
       }
-      if (time - heard_ > SILENCE_NS) fail("no answer for 20 s");
+      if (time - heard_ > SILENCE_NS) fail(to_string(sent_ - waits_.size()) + " unanswered for 20 s");
       receive(std::clamp(next - now(), 0L, IDLE_NS));
     }
     print(now(CLOCK_PROCESS_CPUTIME_ID) - cpu);
@@ -109,6 +121,7 @@ class Load {
  private:
   const double seconds_, rate_;
   const long window_, batch_, limit_;
+  const bool is_maker_;
   const int poll_ = epoll_create1(0);
   const string run_ = to_string(getpid() % 100'000) + "-";
   std::deque<Connection> connections_;
@@ -118,17 +131,35 @@ class Load {
 
   bool is_sending(long time) const { return time < end_ && sent_ < limit_; }
 
+  Connection& next_in_turn() { return connections_[sent_ / batch_ % connections_.size()]; }
+
   // Distances from the middle follow a power law, as in real books.
-  Order next_order(bool buys) {
-    bool rests = random_() % 100 < 82;
+  Order next_order(bool buys, bool rests) {
     int ticks = std::min(500.0, std::pow((random_() + 1.0) / 4294967296.0, -1 / 1.2));
     int away = rests ? ticks : -std::min(ticks, 5), qty = 1 + random_() % 99;
-    return {run_ + to_string(++sent_), buys, rests, qty, 10'000 + (buys ? -away : away)};
+    return {run_ + to_string(++sent_), buys, rests, qty, MIDDLE_CENTS + (buys ? -away : away)};
+  }
+
+  // Trades are at the middle, where no quote is: OUCH would not answer a request about a filled one.
+  Order next_of_maker(Connection& one) {
+    if (random_() % 10 == 0) return {run_ + to_string(++sent_), one.buys, true, TRADE_QTY, MIDDLE_CENTS};
+    const int slot = random_() % QUOTES;
+    Order& quote = one.quotes[slot];
+    Order order = next_order(slot % 2 == 0, true);
+    if (!quote.id.empty() && random_() % 5 == 0) {
+      quote.cancels = true;
+      return std::exchange(quote, {});
+    }
+    if (order.cents == quote.cents) order.cents += order.buys ? -1 : 1;  // each replace moves it
+    order.replaces = quote.id;
+    quote = order;
+    return order;
   }
 
   void send_message(Connection& one, long due) {
     std::vector<Order> orders;
-    while (long(orders.size()) < batch_ && sent_ < limit_) orders.push_back(next_order(one.buys));
+    while (long(orders.size()) < batch_ && sent_ < limit_)
+      orders.push_back(is_maker_ ? next_of_maker(one) : next_order(one.buys, random_() % 100 < 82));
     if (orders.empty()) return;
     one.due.insert(one.due.end(), orders.size(), due);
     one.session->send(orders);
@@ -139,7 +170,7 @@ class Load {
   long send_due(long time) {
     for (long due; is_sending(due = began_ + sent_ * (NS_PER_S / rate_));) {
       if (due > time) return due;
-      send_message(connections_[sent_ / batch_ % connections_.size()], due);
+      send_message(next_in_turn(), due);
     }
     return LONG_MAX;
   }
@@ -155,26 +186,31 @@ class Load {
       for (; answered--; one.due.pop_front()) waits_.push_back(heard_ - one.due.front());
       while (!rate_ && is_sending(heard_) && long(one.due.size()) <= (window_ - 1) * batch_)
         send_message(one, now());
+      if (!rate_ && !window_ && is_sending(heard_) && long(waits_.size()) == sent_)
+        send_message(next_in_turn(), now());
       one.flush();
     }
   }
 
   void print(long cpu_ns) {
-    long refused = 0;
-    for (const Connection& one : connections_) refused += one.session->refused;
+    long refused = 0, trades = 0;
+    for (const Connection& one : connections_) {
+      refused += one.session->refused;
+      trades += one.session->trades;
+    }
     std::sort(waits_.begin(), waits_.end());
     auto at = [&](double share) { return waits_[(waits_.size() - 1) * share] / 1e6; };
     std::printf(R"({"orders":%ld,"refused":%ld,"rate":%.0f,"p50_ms":%.3f,"p99_ms":%.3f,)"
-                R"("p999_ms":%.3f,"client_us":%.1f})" "\n",
+                R"("p999_ms":%.3f,"client_us":%.1f,"trades":%ld})" "\n",
                 sent_, refused, double(sent_ - refused) * NS_PER_S / (heard_ - began_), at(0.5),
-                at(0.99), at(0.999), cpu_ns / 1e3 / sent_);
+                at(0.99), at(0.999), cpu_ns / 1e3 / sent_, trades);
   }
 };
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 9) fail("usage: load PROTOCOL PORT SECONDS RATE WINDOW BATCH ORDERS USER:PASSWORD...");
+  if (argc < 10) fail("usage: load PROTOCOL PORT SECONDS RATE WINDOW BATCH ORDERS MIX USER:PASSWORD...");
   prctl(PR_SET_TIMERSLACK, 1);
   Load({argv, size_t(argc)}).run();
 }

@@ -17,7 +17,10 @@ HERE = Path(__file__).parent
 
 
 class Load(NamedTuple):
-    """An open loop at `rate`, or with 0 a closed one with `window` messages per session."""
+    """An open loop at `rate`, or with 0 a closed one with `window` messages per session.
+
+    With `window` 0, one message is in flight in all. load.cpp describes each `mix`.
+    """
 
     protocol: str
     seconds: float
@@ -26,6 +29,7 @@ class Load(NamedTuple):
     window: int = 1
     batch: int = 1
     orders: int = 0
+    mix: str = "new"
 
 
 class Result(NamedTuple):
@@ -36,6 +40,7 @@ class Result(NamedTuple):
     p99_ms: float
     p999_ms: float
     client_us: float
+    trades: int
 
     def __str__(self):
         return (
@@ -61,7 +66,7 @@ def program(name):
 def started(load, port, logins):
     """The running client; `result_of` waits for it."""
     numbers = (port, load.seconds, load.rate, load.window, load.batch, load.orders)
-    command = [program("load"), load.protocol, *map(str, numbers), *logins]
+    command = [program("load"), load.protocol, *map(str, numbers), load.mix, *logins]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
         try:
             yield client
@@ -76,14 +81,20 @@ def result_of(client):
     return Result(**json.loads(output))
 
 
-def run_floor(load, copies, directory):
+@contextmanager
+def running_floor(copies, directory):
+    """A function that runs a load on the floor."""
+
+    def run(load):
+        with started(load._replace(protocol="ouch"), port, ["any:"] * load.sessions) as client:
+            return result_of(client)
+
     with (
         tempfile.TemporaryDirectory(dir=directory) as folder,
         subprocess.Popen([program("floor"), folder, str(copies)], stdout=subprocess.PIPE) as floor,
     ):
         try:
             port = int(floor.stdout.readline())
-            with started(load._replace(protocol="ouch"), port, ["any:"] * load.sessions) as client:
-                return result_of(client)
+            yield run
         finally:
             floor.kill()

@@ -6,7 +6,7 @@ import math
 import time
 from functools import partial
 
-from tests.bench.whole.programs import Load, run_floor
+from tests.bench.whole.programs import Load, running_floor
 from tests.bench.whole.venue import Setup, running
 
 THIS, RELEASE, FLOOR = "this build", "0.2.0", "floor"
@@ -60,7 +60,8 @@ def _print_cpu(spent, orders):
 
 
 def _floor(options, setup, load):
-    result = run_floor(load, 1 if setup.single else 2, options.directory)
+    with running_floor(1 if setup.single else 2, options.directory) as run:
+        result = run(load)
     print(f"  {FLOOR}: {result}")
     return result
 
@@ -167,19 +168,6 @@ def ouch_tail(options):
             yield figure, name, _measure(name, venue, load)[0].p99_ms, FLOOR
 
 
-def replicated(options):
-    """OUCH on two copies: the p50 of one order at a time, and the rate with 32 in flight."""
-    many = Load("ouch", options.seconds or 3)
-    one = many._replace(sessions=1)
-    for setup in _setups(options, Setup(services=False)):
-        p50, rate = f"OUCH p50 ms, 1 in flight ({setup})", f"OUCH orders/s, 32 in flight ({setup})"
-        yield p50, FLOOR, _floor(options, setup, one).p50_ms, FLOOR
-        yield rate, FLOOR, _floor(options, setup, many).rate, FLOOR
-        for name, venue in _venues(options, setup):
-            yield p50, name, _measure(name, venue, one)[0].p50_ms, FLOOR
-            yield rate, name, _measure(name, venue, many)[0].rate, FLOOR
-
-
 def protocols(options):
     """Each protocol: latency in an open loop at 500 orders a second, and rate with 32 in flight."""
     for setup in _setups(options, Setup()):
@@ -211,5 +199,5 @@ def idle(options):
 
 ROWS = {
     row.__name__.replace("_", "-"): row
-    for row in (sustained, cpu, fix_rate, fix_beside, ouch_tail, replicated, protocols, idle)
+    for row in (sustained, cpu, fix_rate, fix_beside, ouch_tail, protocols, idle)
 }

@@ -32,10 +32,13 @@ inline size_t from_big_endian(string_view text) {
   return number;
 }
 
+// A new order, or for OUCH also a replace of the order `replaces`, or a cancel of the order `id`.
 struct Order {
   string id;
   bool buys, rests;
   int qty, cents;
+  string replaces = "";
+  bool cancels = false;
 
   string price() const { return to_string(cents / 100) + "." + to_string(100 + cents % 100).substr(1); }
 };
@@ -44,7 +47,7 @@ class Session {
  public:
   string in, out;
   bool is_ready = false;
-  long answered = 0, refused = 0;
+  long answered = 0, refused = 0, trades = 0;  // only OUCH counts trades
 
   virtual ~Session() = default;
   // One message; only gRPC has messages of several orders.
@@ -72,20 +75,38 @@ class Session {
   }
 };
 
+// Fails unless each request gets its own kind of answer, with its token, in the order of sending.
 class Ouch : public Session {
  public:
-  Ouch(const string& user, const string& password) {
+  // The tokens of this run start with `run`.
+  Ouch(string run, const string& user, const string& password) : run_(std::move(run)) {
     packet("L" + padded(user, 6) + padded(password, 20) + padded("", 19) + "0");
   }
 
   void send(std::span<const Order> orders) override {
-    for (const Order& order : orders)
-      packet("UO" + padded(order.id, 14) + (order.buys ? "B" : "S") + big_endian(order.qty, 4) +
-             "ABC     " + big_endian(order.cents * 100, 4) + big_endian(order.rests ? 99999 : 0, 4) +
-             "    YAN" + big_endian(0, 4) + "NN");
+    for (const Order& order : orders) {
+      const string token = padded(order.id, TOKEN_BYTES), shares = big_endian(order.qty, 4);
+      const string terms = big_endian(order.cents * 100, 4) + big_endian(order.rests ? 99999 : 0, 4);
+      const string zero = big_endian(0, 4);
+      if (order.cancels) {
+        packet("UX" + token + zero);
+        expected_.push_back('C' + token);
+      } else if (!order.replaces.empty()) {
+        packet("UU" + padded(order.replaces, TOKEN_BYTES) + token + shares + terms + "YN" + zero);
+        expected_.push_back('U' + token);
+      } else {
+        packet("UO" + token + (order.buys ? "B" : "S") + shares + "ABC     " + terms + "    YAN" +
+               zero + "NN");
+        expected_.push_back('A' + token);
+      }
+    }
   }
 
  private:
+  static constexpr size_t TOKEN_AT = 10, TOKEN_BYTES = 14, LIQUIDITY_AT = 32;
+  const string run_;
+  std::deque<string> expected_;  // message type and token
+
   static string padded(string text, size_t size) {
     text.resize(size, ' ');
     return text;
@@ -93,13 +114,29 @@ class Ouch : public Session {
 
   void packet(const string& body) { out += big_endian(body.size(), 2) + body; }
 
+  void on_report(string_view body) {
+    const char type = body[1], reason = body.back();
+    const string token(body.substr(TOKEN_AT, TOKEN_BYTES));
+    if (type == 'J') fail("rejected with reason " + string{reason} + ": " + token);
+    if (type == 'E') {
+      trades += body.at(LIQUIDITY_AT) == 'R';
+      return;
+    }
+    if (type == 'C' && (reason == 'I' || !token.starts_with(run_))) return;
+    if (type == 'C' && reason != 'U') fail("canceled with reason " + string{reason} + ": " + token);
+    if (expected_.empty()) fail("an answer without a request: " + (type + token));
+    if (expected_.front() != type + token) fail("expected " + expected_.front() + ", got " + type + token);
+    expected_.pop_front();
+    answered++;
+  }
+
   size_t take(string_view data) override {
     size_t size = 2 + from_big_endian(data.substr(0, 2));
     if (size > data.size()) return 0;
     string_view body = data.substr(2, size - 2);
     if (body.starts_with('J') || body.starts_with('+')) fail(body);
     is_ready |= body.starts_with('A');
-    if (body.starts_with("SA") || body.starts_with("SJ")) answer(body[1] == 'A', body);
+    if (body.starts_with('S') && !body.starts_with("SS")) on_report(body);
     return size;
   }
 };

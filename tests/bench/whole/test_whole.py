@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import json
 import shutil
+import socket
 import sys
 
 import pytest
 
+from tests.bench import ouch_bench
 from tests.bench.whole.__main__ import main
+from tests.bench.whole.programs import Load, result_of, started
 from tests.bench.whole.rows import PROTOCOLS, THIS
+from tests.bench.whole.venue import FUNDED, running
 
 pytestmark = pytest.mark.skipif(
     sys.platform != "linux" or not shutil.which("g++"), reason="needs Linux and g++"
@@ -27,3 +31,48 @@ def test_every_protocol_and_the_floor_accept_all_orders(tmp_path, capsys):
     printed = capsys.readouterr().out
     assert printed.count(" refused") == printed.count(", 0 of ") == 2 * len(PROTOCOLS) + 2
     assert " x floor" in printed
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+def test_replicated_ouch_has_every_row_for_both_mixes(tmp_path):
+    ouch_bench.main(["--runs=1", "--seconds=0.3", f"--directory={tmp_path}"])
+
+    figures = json.loads((tmp_path / "ouch.json").read_text())
+    assert sum(name.endswith(".over_floor") for name in figures) == 6
+    new, maker = (figures[f"ouch.{mix}.rate.requests_per_s"] for mix in ("new", "maker"))
+    ratios = [figures[f"ouch.{x}"]["median"] for x in ("new.rate.over_floor", "maker_over_new")]
+    expected = [new["median"] / new["peers"]["floor"], maker["median"] / new["median"]]
+    assert ratios == pytest.approx(expected)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+def test_settings_apply_and_an_unfunded_order_fails_the_load(tmp_path, capfd):
+    setup = ouch_bench.SETUP._replace(settings=("ouch.strict=false",))
+    with running(None, setup, tmp_path) as venue:
+        assert venue.client.status().nodes[0].overrides == {"ouch.strict": "false"}
+        venue.client.adjust_cash(FUNDED[0], FUNDED[0], "USD", "-1000000000000", reason="test")
+        with pytest.raises(ConnectionError):
+            venue.run_unwatched(Load("ouch", 1))
+
+    assert "rejected with reason n" in capfd.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("reply", "error"), [(b"\0\x43" + b"SA".ljust(67), "expected A"), (b"", "1 unanswered")]
+)
+def test_a_wrong_or_missing_answer_fails_the_load(capfd, reply, error):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        started(Load("ouch", 0.1), server.getsockname()[1], ["any:"]) as client,
+        server.accept()[0] as peer,
+    ):
+        for answer in (b"\0\x1f" + b"A".ljust(31), reply):
+            peer.recv(1024)
+            peer.sendall(answer)
+        with pytest.raises(ConnectionError):
+            result_of(client)
+
+    assert error in capfd.readouterr().err

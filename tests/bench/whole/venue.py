@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from collections import defaultdict
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -16,7 +17,10 @@ import grpc
 import psutil
 
 from cli.bench.lag import SAMPLE_S, LagWatch
+from cli.local.cluster_files import lay_out
+from cli.local.config_edits import edited
 from cli.local.demo_setup import MEMBERS
+from cli.local.local_auth import local_token
 from cli.local.local_exchange import read_endpoint
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
@@ -25,11 +29,17 @@ from tests.bench.whole.programs import result_of, started
 from tests.released_build import ROOT
 
 CATCH_UP_S = 300
+FUNDED = tuple(f"firm{number}" for number in range(8))
+"""Enough members that the default `limits.member_rate` admits 80,000 commands a second."""
 
 
 class Setup(NamedTuple):
+    """`funded`: authentication, edition 0.4 and cash accounts. `settings`: lines of node.toml."""
+
     single: bool = False
     services: bool = True
+    funded: bool = False
+    settings: tuple[str, ...] = ()
 
     def __str__(self):
         nodes = "one node" if self.single else "cluster"
@@ -39,10 +49,23 @@ class Setup(NamedTuple):
 class Venue:
     def __init__(self, data, client, start_s):
         self.client, self.start_s = client, start_s
-        self._data, self._keys = data, defaultdict(list)
+        self.data, self._members, self._keys = data, MEMBERS, defaultdict(list)
         self._supervisor = psutil.Process(read_endpoint(data).pid)
         status = client.status()
         self._primary = next(x.endpoint for x in status.nodes if x.name == status.header.node)
+
+    def fund(self):
+        """Trade as new members, whose orders are checked against their cash and shares."""
+        self._members = FUNDED
+        for name in FUNDED:
+            self.client.create_member(name)
+            self.client.adjust_cash(name, name, "USD", "1000000000000", reason="bench")
+            self.client.adjust_position(name, name, "ABC", 10**9, price="100", reason="bench")
+
+    def run_unwatched(self, load):
+        """Run a load with no query beside it."""
+        with started(load, self._port(load.protocol), self._logins(load)) as client:
+            return result_of(client)
 
     def run(self, *loads):
         """Run loads side by side. Returns their results, and the services' lag meanwhile."""
@@ -63,6 +86,9 @@ class Venue:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"{late[0].name} is at event {late[0].seq} of {last_seq}")
             time.sleep(0.2)
+
+    def pids(self):
+        return {_name(process): process.pid for process in self._supervisor.children()}
 
     def cpu_s(self):
         return self._by_process(lambda process: sum(process.cpu_times()[:4]))
@@ -86,16 +112,19 @@ class Venue:
         elif protocol == "ouch":
             with grpc.insecure_channel(self._primary) as channel:
                 ask, metadata = RuntimeServiceStub(channel).Heartbeat, [("lockstep-operator", "b")]
+                if token := local_token(self.data):
+                    metadata = [("authorization", f"Bearer {token}")]
                 endpoint = ask(HeartbeatRequest(instance="bench"), metadata=metadata).ouch_endpoint
         else:
-            endpoints = json.loads((self._data / "services.json").read_text())
+            endpoints = json.loads((self.data / "services.json").read_text())
             endpoint = endpoints["http" if protocol == "rest" else protocol]
         return int(endpoint.rstrip("/").rpartition(":")[2])
 
     def _logins(self, load):
         keys = self._keys[load.protocol]
         for number in range(len(keys), load.sessions):
-            keys.append(self.client.create_api_key(member=MEMBERS[number % len(MEMBERS)]))
+            member = self._members[number % len(self._members)]
+            keys.append(self.client.create_api_key(member=member))
         if load.protocol == "ouch":
             return [f"{key.ouch_username}:{key.ouch_password}" for key in keys[: load.sessions]]
         return [f"{key.key}:{key.secret}" for key in keys[: load.sessions]]
@@ -108,19 +137,35 @@ def _name(process):
     return "up" if "up" in command else "services' parent"
 
 
+def _merge(table, changes):
+    for key, value in changes.items():
+        if isinstance(value, dict) and key in table:
+            _merge(table[key], value)
+        else:
+            table[key] = value
+
+
 @contextmanager
 def running(tree, setup, directory):
     """`exchange up` of the source tree `tree`, or of this one for None."""
     exchange = ["env", f"PYTHONPATH={tree or ROOT}", sys.executable, "-P", "-m", "cli.exchange"]
     flags = ["--single"] * setup.single + ["--no-services"] * (not setup.services)
+    flags += ["--auth", "--edition=0.4"] * setup.funded
     with tempfile.TemporaryDirectory(dir=directory) as folder:
         data, began = Path(folder, "data"), time.monotonic()
+        for node in lay_out(data, 0) if setup.settings else ():
+            with edited(node.config) as document:
+                _merge(document, tomllib.loads("\n".join(setup.settings)))
         try:
             subprocess.check_output(
                 [*exchange, "up", "--detach", "--port=0", "--data", data, *flags]
             )
             start_s = time.monotonic() - began
-            with Client(read_endpoint(data).endpoint, operator="bench", timeout=60) as client:
-                yield Venue(data, client, start_s)
+            caller = {"token": local_token(data)} if setup.funded else {"operator": "bench"}
+            with Client(read_endpoint(data).endpoint, timeout=60, **caller) as client:
+                venue = Venue(data, client, start_s)
+                if setup.funded:
+                    venue.fund()
+                yield venue
         finally:
             subprocess.check_output([*exchange, "down", "--data", data])
