@@ -131,49 +131,60 @@ class Ouch(WireSession):
         user, _, secret = self._login.partition(":")
         password = base64.b32encode(hmac.digest(secret.encode(), b"ouch", "sha256"))[:10].decode()
         user, password = (user[2:8], password) if secret else (user, "")
-        return _soup(f"L{user:6}{password:10}{'':10}{0:20}".encode())
+        return soup_packet(f"L{user:6}{password:10}{'':10}{0:20}".encode())
 
     def _order(self, cl_ord_id: str) -> bytes:
-        symbol, qty, _, text = self._terms
+        token = cl_ord_id.replace("-", "").removeprefix("bench")[-14:].ljust(14).encode()
+        return self._enter(token, b"B", self._price(self._terms.price_text), 0)
+
+    def _price(self, text: str) -> int:
+        symbol, qty, *_ = self._terms
         price = Decimal(text).scaleb(OUCH_DECIMALS)
         if price % 1 or max(int(price), qty) >= 2**31 - 1 or len(symbol) > OUCH_SYMBOL:
             raise click.ClickException(f"OUCH cannot express {qty} {symbol} at {text}")
-        token = cl_ord_id.replace("-", "").removeprefix("bench")
-        fields = token[-14:].ljust(14).encode(), b"B", qty, symbol.ljust(8).encode(), int(price)
-        return _soup(b"UO" + struct.pack(">14scI8sII7sI2s", *fields, 0, b"    YAN", 0, b"NN"))
+        return int(price)
+
+    def _enter(self, token: bytes, side: bytes, price: int, seconds: int) -> bytes:
+        fields = token, side, self._terms.qty, self._terms.symbol.ljust(8).encode(), price, seconds
+        return soup_packet(b"UO" + struct.pack(">14scI8sII7sI2s", *fields, b"    YAN", 0, b"NN"))
 
     async def _next(self) -> str | None:
         body = await self._reader.readexactly(int.from_bytes(await self._reader.readexactly(2)))
-        if body.startswith(b"SE"):
-            raise traded(body[10:24].decode())
         if body.startswith(b"+"):
             raise click.ClickException(
                 f"OUCH has ended the session: {body[1:].decode('latin-1')!r}"
             )
         if body.startswith((b"SJ", b"J")):
             return f"reason {chr(body[-1])!r}"
+        return "" if body.startswith(b"A") or self._is_final(body) else None
+
+    def _is_final(self, body: bytes) -> bool:
+        if body.startswith(b"SE"):
+            raise traded(body[10:24].decode())
         is_dead = body.startswith(b"SA") and body[OUCH_STATE : OUCH_STATE + 1] == b"D"
-        return "" if is_dead or body.startswith((b"SC", b"A")) else None
+        return is_dead or body.startswith(b"SC")
 
 
 class Fix(WireSession):
     """Its SenderCompID is the same in every run, so that runs do not pile up sessions."""
 
     _seq = 0
+    _logon_fields = ""
 
     def _logon(self) -> bytes:
         key, _, secret = self._login.partition(":")
-        return self._message("A", f"98=0\x01108=0\x01141=Y\x01553={key}\x01554={secret}\x01")
+        fields = f"98=0\x01108=0\x01141=Y\x01553={key}\x01554={secret}\x01"
+        return self._message("A", fields + self._logon_fields)
 
     def _order(self, cl_ord_id: str) -> bytes:
         symbol, _, qty, price = self._terms
-        tags = {11: cl_ord_id, 55: symbol, 54: 1, 38: qty, 40: 2, 44: price, 59: 3, 60: _now()}
+        tags = {11: cl_ord_id, 55: symbol, 54: 1, 38: qty, 40: 2, 44: price, 59: 3, 60: fix_time()}
         return self._message("D", "".join(f"{tag}={value}\x01" for tag, value in tags.items()))
 
     def _message(self, kind: str, fields: str) -> bytes:
         self._seq += 1
         sender = f"BENCH-{self._login.partition(':')[0][-8:]}-{self._number}"
-        head = f"35={kind}\x0134={self._seq}\x0149={sender}\x0152={_now()}\x01"
+        head = f"35={kind}\x0134={self._seq}\x0149={sender}\x0152={fix_time()}\x01"
         body = f"{head}56={self._gateway.comp_id}\x01{fields}".encode()
         text = b"8=FIX.4.4\x019=%d\x01%s" % (len(body), body)
         return b"%s10=%03d\x01" % (text, sum(text) % 256)
@@ -183,13 +194,18 @@ class Fix(WireSession):
         await self._reader.readexactly(4)
         tags = dict(field.partition("=")[::2] for field in text.split("\x01"))
         kind, exec_type = tags.get("35"), tags.get("150")
-        if exec_type == "F":
-            raise traded(tags.get("37"))
         if kind == "5":
             raise click.ClickException(f"FIX has ended the session: {tags.get('58', '')!r}")
-        if kind in {"3", "j"} or exec_type == "8":
+        if kind in {"3", "9", "j"} or exec_type == "8":
             return tags.get("58") or "rejected"
-        return "" if kind == "A" or exec_type in {"4", "C"} else None
+        return "" if kind == "A" or self._is_final(tags) else None
+
+    def _is_final(self, tags: dict[str, str]) -> bool:
+        if not tags.get("11", "").startswith("bench-"):  # left by a run of the maker's mix
+            return False
+        if tags.get("150") == "F":
+            raise traded(tags.get("37"))
+        return tags.get("150") in {"4", "C"}
 
 
 class Rest(WireSession):
@@ -222,9 +238,11 @@ class Rest(WireSession):
 SESSIONS: dict[str, type[WireSession]] = {"ouch": Ouch, "fix": Fix, "rest": Rest}
 
 
-def _soup(body: bytes) -> bytes:
+def soup_packet(body: bytes) -> bytes:
+    """A SoupBinTCP packet."""
     return len(body).to_bytes(2) + body
 
 
-def _now() -> str:
+def fix_time() -> str:
+    """The present time as a UTCTimestamp."""
     return time.strftime("%Y%m%d-%H:%M:%S", time.gmtime())

@@ -1,4 +1,4 @@
-"""Send immediate-or-cancel orders at rising rates. They are logged and checked, and never rest."""
+"""Send requests at rising rates: by default immediate-or-cancel orders, which never rest."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import click
 
 from cli.bench.gateways import traded
 from cli.bench.lag import SAMPLE_S, LagWatch
+from cli.bench.maker import tick_at
 from cli.bench.open_loop import open_loop
 from exchange.api.v1.order_service_pb2 import CommandResult, NewOrder
 from exchange.client import AsyncClient, new_order
@@ -61,8 +62,7 @@ async def passive_order(client: AsyncClient, symbol: str, price: str | None) -> 
     if price is None:
         band_bp = listed.static_band_bp or 10_000
         low = max(listed.reference_price * (10_000 - band_bp) // 10_000, 1)
-        ticks = [row.tick_size for row in listed.tick_table if row.from_price <= low]
-        units = low + -low % (ticks or [listed.tick_size])[-1]
+        units = low + -low % tick_at(listed, low)
     else:
         units = scale.units(price)
     asks = (await client.order_book(symbol, depth=1)).asks
@@ -120,7 +120,8 @@ class Load:
             (why,) = await self._senders[number % count]([next(self._ids)])
             if why and number < count:
                 raise click.ClickException(
-                    f"the order is rejected: {why}; check the symbol, --price, --member and --keys"
+                    f"the order is rejected: {why}; check the symbol, --price, --member, --keys "
+                    "and the account's funds"
                 )
 
     async def _step(self, rate: int, seconds: float) -> Step:

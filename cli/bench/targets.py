@@ -6,6 +6,7 @@ import ssl
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,11 +14,14 @@ import click
 
 from cli.bench.gateways import SESSIONS, Gateway, Terms
 from cli.bench.load import Send, grpc_sender
+from cli.bench.maker import Ask, Maker, Market, cancel_leftovers
+from cli.bench.maker_sessions import MAKERS, grpc_asker
 from cli.framework.connection import Connection
 from exchange.api.v1.order_service_pb2 import NewOrder
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import AsyncClient, ClientError
+from exchange.client.messages import Instrument
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
 from exchange.files.text import decode
@@ -58,6 +62,17 @@ def check_logins(target: Target) -> None:
         raise click.UsageError(f"{target.protocol} needs an API key; give --keys or --token-file")
 
 
+def check_makers(target: Target) -> None:
+    """Raise UsageError unless the options suit the market maker's mix."""
+    if target.protocol not in {"grpc", *MAKERS}:
+        raise click.UsageError(f"--mix maker runs over grpc, ouch or fix, not {target.protocol}")
+    if target.sessions % 2 or len(target.logins) <= 1:
+        raise click.UsageError(
+            "--mix maker needs an even number of --sessions, and --keys with a buyer's and a "
+            "seller's key in turn"
+        )
+
+
 async def open_sessions(
     stack: AsyncExitStack,
     client: AsyncClient,
@@ -75,26 +90,72 @@ async def open_sessions(
                 own = await stack.enter_async_context(keyed.client())
             senders.append(grpc_sender(await stack.enter_async_context(own.order_session()), order))
         return senders
-    listed = await client.get_instrument(order.symbol)
-    qty_text = decimal_text(order.order_qty, listed.qty_decimals)
-    terms = Terms(order.symbol, order.order_qty, qty_text, PriceScale.of(listed).text(order.price))
+    terms = _terms(await client.get_instrument(order.symbol), order.order_qty, order.price)
+    gateway = await _gateway(client, connection, target, order.symbol)
+    for number in range(target.sessions):
+        session = SESSIONS[target.protocol](gateway, terms, logins[number % len(logins)], number)
+        await stack.enter_async_context(session.open(connection.timeout_s))
+        senders.append(session.send)
+    return senders
+
+
+async def open_makers(
+    stack: AsyncExitStack,
+    client: AsyncClient,
+    connection: Connection,
+    target: Target,
+    market: Market,
+) -> list[Send]:
+    """As `open_sessions`, for the market maker's mix. Closing the stack cancels its orders."""
+    logins = [target.logins[number % len(target.logins)] for number in range(target.sessions)]
+    clients, members, asks = {}, {}, list[Ask]()
+    for login in dict.fromkeys(logins):
+        keyed = replace(connection, token=login, member=None)
+        clients[login] = await stack.enter_async_context(keyed.client())
+        members[login] = (await clients[login].whoami()).member
+    if not all(members.values()):
+        raise click.UsageError("--keys has a staff key, which cannot trade; give members' keys")
+    if both := {members[one] for one in logins[::2]} & {members[one] for one in logins[1::2]}:
+        raise click.UsageError(
+            f"{min(both)} would trade with itself; --keys needs a buyer's and a seller's key in "
+            "turn, of different members"
+        )
+    for own in clients.values():
+        stack.push_async_callback(cancel_leftovers, own, market)
+    if target.protocol == "grpc":
+        for login in logins:
+            opening = clients[login].order_session(cancel_on_disconnect=True)
+            asks.append(grpc_asker(await stack.enter_async_context(opening), market))
+    else:
+        terms = _terms(market.listed, market.qty, market.middle)
+        gateway = await _gateway(client, connection, target, terms.symbol)
+        for number, login in enumerate(logins):
+            session = MAKERS[target.protocol](gateway, terms, login, number)
+            await stack.enter_async_context(session.open(connection.timeout_s))
+            asks.append(partial(session.ask, market))
+    return [Maker(market, ask, buys=number % 2 == 0).send for number, ask in enumerate(asks)]
+
+
+def _terms(listed: Instrument, qty: int, price: int) -> Terms:
+    qty_text = decimal_text(qty, listed.qty_decimals)
+    return Terms(listed.symbol, qty, qty_text, PriceScale.of(listed).text(price))
+
+
+async def _gateway(
+    client: AsyncClient, connection: Connection, target: Target, symbol: str
+) -> Gateway:
     is_by_shard = target.protocol == "ouch" and not (target.address or connection.is_pinned)
-    if is_by_shard and (shard := await client.shard_of(order.symbol)):
+    if is_by_shard and (shard := await client.shard_of(symbol)):
         connection = await replace(connection, shard=shard).pinned()
     async with connection.client(routed=False) as observer:
-        address = target.address or await _address(observer, target.protocol, order.symbol)
+        address = target.address or await _address(observer, target.protocol, symbol)
     scheme, _, address = address.rpartition("://")
     try:
         host, port = parse_address("--address", address.rstrip("/"))
     except OperatorFault as error:
         raise click.UsageError(str(error)) from error
     tls = _tls(connection) if scheme == "https" or (connection.tls and not scheme) else None
-    gateway = Gateway(target.protocol, host, port, tls, target.comp_id)
-    for number in range(target.sessions):
-        session = SESSIONS[target.protocol](gateway, terms, logins[number % len(logins)], number)
-        await stack.enter_async_context(session.open(connection.timeout_s))
-        senders.append(session.send)
-    return senders
+    return Gateway(target.protocol, host, port, tls, target.comp_id)
 
 
 async def _address(client: AsyncClient, protocol: str, symbol: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,10 @@ from cli.framework.params import CODE, NUMBER, Seconds, Whole
 from cli.framework.verb import App, global_options, member_option, with_app, yes_option
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cli.bench.load import Send
+    from cli.bench.targets import Target
     from exchange.client import AsyncClient
 
 RATE = Whole(1, 200_000)
@@ -20,6 +25,23 @@ RATE = Whole(1, 200_000)
 
 def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
     return sorted({RATE.convert(part, param, ctx) for part in value.split(",")})
+
+
+def _prepare(
+    app: App, target: Target, mix: str, *, symbol: str, price: str | None, member: str | None
+) -> tuple[Callable[..., Awaitable[list[Send]]], str]:
+    """What opens the sessions of a mix, and what the confirmation adds about it."""
+    from cli.bench.load import passive_order
+    from cli.bench.maker import TRADE_EVERY, empty_market
+    from cli.bench.targets import check_makers, open_makers, open_sessions
+
+    if mix == "new":
+        order = app.run(lambda client: passive_order(client, symbol, price), member=member)
+        return partial(open_sessions, order=order), ""
+    check_makers(target)
+    market = app.run(lambda client: empty_market(client, symbol, price), member=member)
+    effect = f", and one in {TRADE_EVERY} will trade at {market.scale.text(market.middle)}"
+    return partial(open_makers, market=market), effect
 
 
 @click.command("bench", params=list(global_options(with_env=True)))
@@ -33,7 +55,18 @@ def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
     help="Orders a second, with commas.",
 )
 @click.option("--duration", type=Seconds(0.1, 600), default="3s", help="Time per rate; default 3s.")
-@click.option("--price", type=NUMBER, help="Order price. Default: the lowest in the static band.")
+@click.option(
+    "--mix",
+    type=click.Choice(["new", "maker"], case_sensitive=False),
+    default="new",
+    show_default=True,
+    help="New orders alone, or a market maker's replaces, cancels and trades.",
+)
+@click.option(
+    "--price",
+    type=NUMBER,
+    help="Order price. Default: the lowest in the static band; for a maker, the reference price.",
+)
 @click.option(
     "--plot",
     "path",
@@ -68,6 +101,7 @@ def bench_command(
     member: str | None,
     rates: list[int],
     duration: float,
+    mix: str,
     price: str | None,
     path: Path,
     protocol: str | None,
@@ -83,31 +117,35 @@ def bench_command(
     It sends real immediate-or-cancel buy orders below the market. It stops if one trades, or once
     less than 80 % of a rate is achieved. An operator also sees whether the services keep up.
 
+    With --mix maker, the members of --keys quote in an empty book and really trade with each other.
+
     \b
     Examples:
       exchange bench ABC --member alice --yes
       exchange bench ABC --member alice --rates 500,5000 --duration 10s --plot abc.svg
       exchange bench ABC --protocol fix --sessions 32 --keys keys.txt --sustain 30s
+      exchange bench ABC --mix maker --protocol ouch --sessions 2 --keys keys.txt
     """
-    from cli.bench.load import Load, Step, passive_order, verdict
+    from cli.bench.load import Load, Step, verdict
     from cli.bench.plot import plot
-    from cli.bench.targets import Target, check_logins, logins_of, open_sessions
+    from cli.bench.targets import Target, check_logins, logins_of
 
     if path.suffix.lower() != ".svg" or not path.parent.is_dir():
         raise click.UsageError(f"--plot {path} must be an .svg file in a folder that exists")
     logins = logins_of(keys, app.connection, protocol, member)
     target = Target(protocol or "grpc", sessions, logins, address, comp_id)
     check_logins(target)
-    order = app.run(lambda client: passive_order(client, symbol, price), member=member)
-    total = f"{sum(rates) * (duration + (sustain or 0)):,.0f}"
-    confirm(f"up to {total} orders in {symbol} will enter the log and audit trail", symbol, yes=yes)
+    total = sum(rates) * (duration + (sustain or 0))
+    opener, effect = _prepare(app, target, mix, symbol=symbol, price=price, member=member)
+    warning = f"up to {total:,.0f} orders in {symbol} will enter the log and audit trail{effect}"
+    confirm(warning, symbol, yes=yes)
     steps: list[Step] = []
 
     async def load(client: AsyncClient) -> None:
         async with AsyncExitStack() as stack:
-            senders = await open_sessions(stack, client, app.connection, target, order)
+            senders = await opener(stack, client, app.connection, target)
             observer = await stack.enter_async_context(app.connection.client(routed=False))
-            run = Load(observer, senders, batches=protocol is None)
+            run = Load(observer, senders, batches=protocol is None and mix == "new")
             async for step in run.measure(rates, duration, sustain):
                 click.echo(f"{step.rate:,} orders/s: median {step.p50_us:,} us", err=True)
                 steps.append(step)
