@@ -150,6 +150,8 @@ PORTED_FROM = _add("clearing.ported_from", "clearing", REFUSED)
 """The reverse of `clearing.ported_to`."""
 POSTINGS = _add("funding.posting", "funding", SKIPPED)
 """The newest list of PaymentPostings. The general ledger and funding read each write in the log."""
+REMOVALS = _add("funding.removal", "funding", SKIPPED, DISK_FULL_PUT)
+"""The newest erasure or removal from an allow-list. Funding reads each write in the log."""
 ACCOUNT_STOPS = _add("funding.account_stop", "funding", OPAQUE)
 """Under `MEMBER/ACCOUNT` of a main account: the reversed deposit that stops its withdrawals."""
 SHORTFALLS = _add("funding.shortfall", "funding", CLOSED)

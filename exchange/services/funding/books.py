@@ -25,7 +25,7 @@ from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.money.payments import REFUND, REVERSAL, WITHDRAWAL
-from exchange.model.store.namespaces import MARKS, POSTINGS
+from exchange.model.store.namespaces import MARKS, POSTINGS, REMOVALS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.config import Config
@@ -41,6 +41,7 @@ from exchange.services.funding.payment import (
     load,
     save,
 )
+from exchange.services.funding.removals import NEWEST, Removal
 from exchange.services.funding.replay import ENTRIES, KINDS, forget_lost, steps_of, store_steps
 from exchange.services.funding.schema import MIGRATIONS, PAYMENTS, TABLES
 from exchange.services.funding.stops import stop_account
@@ -61,7 +62,7 @@ SAVE_S = 10.0
 RETRY_S = 1.0
 WENT_BACK = (
     "the funding database went back in time. Payments are recovered from the log, without the "
-    "addresses, references and notes that it lost. Repeat recent erasures and allow-list changes"
+    "addresses, references and notes that it lost. Add recent allow-list entries again"
 )
 
 
@@ -87,6 +88,7 @@ class Books:
         await protect(ctx, store, TABLES)
         await ctx.rewind_store(store, forget_lost)
         books = cls(ctx, store)
+        ctx.records.watch(REMOVALS, Removal)
         ctx.cleanup.push_async_callback(books._report_failure)
         if ctx.records.version(MARKS, START) or await store.rows(PAYMENTS.select().limit(1)):
             await books.begin()
@@ -194,6 +196,12 @@ class Books:
             # customer would ask for a second withdrawal.
             return changed
 
+    async def remove(self, removal: Removal) -> None:
+        """Log a removal, and wait until it is stored."""
+        await self.begin()
+        await self.ctx.home.client.put_record(REMOVALS, NEWEST, msgspec.json.encode(removal))
+        await self.catch_up()
+
     async def keep_booking(self) -> None:
         """Finish interrupted bookings, and report what needs a person, until cancelled."""
         while True:
@@ -259,6 +267,8 @@ class Books:
             if steps or (is_far and time.monotonic() > saved_at + SAVE_S):
                 if await self.store.write(partial(store_steps, steps), position=page.position):
                     await self._report_loss()
+                if any(isinstance(step, Removal) and not step.prefix for step in steps):
+                    await self.store.purge()
                 saved_at = time.monotonic()
             async with self._advanced:
                 self._seq = page.position.seq

@@ -45,6 +45,7 @@ from exchange.services.funding.payment import (
     payment_id,
 )
 from exchange.services.funding.payouts import Payouts
+from exchange.services.funding.removals import Removal, unique_prefix
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import Terms, line, terms_of
@@ -121,8 +122,7 @@ class CustomerDesk:
         if new.amount > (most := sum(free.values())):
             message = f"cannot withdraw {terms.text(new.amount)}: {terms.text(most)} is available"
             raise ClientFault("INSUFFICIENT_BALANCE", message, field="amount")
-        if terms.allow_list_only or not (self._is_signed_in(caller) or caller.operator):
-            await self._require_listed(new)
+        await self._require_listed(new, terms, caller)
         is_verified = await self._verify(
             caller, request.code, new.id, new.asset, new.amount, address, memo
         )
@@ -133,6 +133,7 @@ class CustomerDesk:
                 return known
             await self._payouts.pause.enforce()
             current = terms_of(self._ctx.records, new.asset)
+            await self._require_listed(new, current, caller)
             is_small = await self._admit(new, current) <= current.auto_limit
             is_approved = is_small and is_verified and self._is_own(new.account_id, caller)
             if self._payouts.own_money.is_guarded(new.account_id) or (
@@ -186,7 +187,8 @@ class CustomerDesk:
                 )
             return db.execute(ADDRESSES.select().filter_by(id=key)).one()
 
-        return pb.AddWithdrawalAddressResponse(address=_entry(await self._store.write(add)))
+        added = await self._books.exclusively(partial(self._store.write, add))
+        return pb.AddWithdrawalAddressResponse(address=_entry(added))
 
     async def ListWithdrawalAddresses(
         self, request: Any, call: Call
@@ -203,8 +205,17 @@ class CustomerDesk:
     ) -> pb.RemoveWithdrawalAddressResponse:
         """Remove an entry."""
         owner, key = await owner_of(self._ctx, request, call.principal), line(request.id, "id")
-        if not await self._store.execute(ADDRESSES.delete().filter_by(id=key, owner=owner.name)):
-            raise ClientFault("NOT_FOUND", f"the allow-list of {owner.name} has no entry {key!r}")
+
+        async def remove() -> None:
+            await self._books.catch_up()  # an earlier attempt may be in the log
+            rows = await self._store.rows(sa.select(ADDRESSES.c.id).filter_by(owner=owner.name))
+            if key not in (listed := [row.id for row in rows]):
+                raise ClientFault(
+                    "NOT_FOUND", f"the allow-list of {owner.name} has no entry {key!r}"
+                )
+            await self._books.remove(Removal(owner.name, unique_prefix(key, listed)))
+
+        await self._books.exclusively(remove)
         return pb.RemoveWithdrawalAddressResponse()
 
     def _done(self, one: Payment, call: Call) -> pb.Payment:
@@ -276,9 +287,10 @@ class CustomerDesk:
             )
         return used + new.amount
 
-    async def _require_listed(self, new: Payment) -> None:
-        key = digest(new.owner, new.asset, new.network, new.address, new.memo)
-        rows = await self._store.rows(ADDRESSES.select().filter_by(id=key))
+    async def _require_listed(self, new: Payment, terms: Terms, caller: Principal) -> None:
+        if not terms.allow_list_only and (self._is_signed_in(caller) or caller.operator):
+            return
+        rows = await self._store.rows(ADDRESSES.select().filter_by(id=new.address_id))
         if not rows:
             raise invalid(
                 "address",

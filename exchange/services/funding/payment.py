@@ -66,6 +66,7 @@ class Payment(msgspec.Struct, frozen=True):
         reference_key: the digest of a deposit's reference, as the log has it.
         undone_as: how a deposit had ended before its custodian reported it again.
         posted, posted_seq: the digest and the event of its newest entry in the log.
+        is_address_removed: its address left the allow-list while it was open.
     """
 
     id: str
@@ -98,6 +99,12 @@ class Payment(msgspec.Struct, frozen=True):
     undone_as: str = ""
     posted: str = ""
     posted_seq: int = 0
+    is_address_removed: bool = False
+
+    @property
+    def address_id(self) -> str:
+        """The id that its destination has on the allow-list."""
+        return digest(self.owner, self.asset, self.network, self.address, self.memo)
 
     @property
     def net(self) -> int:
@@ -198,5 +205,6 @@ def save(db: sa.Connection, payment: Payment) -> None:
     row = msgspec.structs.asdict(payment)
     row |= {name: str(row[name]) for name in _AMOUNTS} | {"is_unbooked": bool(payment.unbooked)}
     row["is_unposted"] = payment.is_unposted
+    del row["is_address_removed"]  # only a Removal sets it, and no older copy may clear it
     if not db.execute(PAYMENTS.update().filter_by(id=payment.id).values(row)).rowcount:
         db.execute(PAYMENTS.insert().values(row))

@@ -53,6 +53,7 @@ SUPERSEDED = b'{"id":"","previous":-1}'
 
 SCAN_S = 0.5
 ADDRESS_LOST = "its address was lost; request it again"
+ADDRESS_REMOVED = "its address was removed from the allow-list"
 
 
 class Payouts:
@@ -110,6 +111,8 @@ class Payouts:
         """Make an approved withdrawal irrevocable. Raises ClientFault if it may not leave now."""
         if payment.state != APPROVED or payment.unbooked:
             raise payment.conflict("only an approved withdrawal can be paid")
+        if payment.is_address_removed:
+            raise refused(f"{payment.id} is not paid: {ADDRESS_REMOVED}; cancel or reject it")
         await self.pause.enforce()
         require_open(self._ctx, payment.owner)
         require_no_kill_switch(self._ctx, payment.owner)
@@ -182,11 +185,14 @@ class Payouts:
         one = await self.books.exclusively(partial(self._release, key))
         if one.state in {SENDING, UNKNOWN}:
             is_open = self.pause.is_open(one.asset) and not is_short(self._ctx.records, one.asset)
-            verb: Verb = "send" if one.state == SENDING and is_open else "status"
+            gone = (
+                ADDRESS_REMOVED if one.is_address_removed else "" if one.address else ADDRESS_LOST
+            )
+            verb: Verb = "send" if one.state == SENDING and is_open and not gone else "status"
             ask = self.custodians[one.custodian].withdrawal
             outcome = await ask("cancel" if self._is_stopped(one) else verb, one)
-            if outcome.status == "absent" and not one.address:  # its `send` may be on the way
-                outcome = replace(await ask("cancel", one), reason=ADDRESS_LOST)
+            if outcome.status == "absent" and gone:  # its `send` may be on the way
+                outcome = replace(await ask("cancel", one), reason=gone)
             await self.books.exclusively(partial(self.apply, outcome))
 
     def _is_stopped(self, one: Payment) -> bool:

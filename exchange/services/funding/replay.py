@@ -18,8 +18,8 @@ from exchange.feeds.refdata.records import read_record
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.payments import DEPOSIT, FUNDING_OPERATOR, WITHDRAWAL
 from exchange.model.money.risk_event import CashAdjusted
-from exchange.model.store.namespaces import ASSETS, POSTINGS
-from exchange.model.store.record_store import RecordChanged
+from exchange.model.store.namespaces import ASSETS, POSTINGS, REMOVALS
+from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -33,6 +33,7 @@ from exchange.services.funding.payment import (
     load,
     save,
 )
+from exchange.services.funding.removals import Removal
 from exchange.services.funding.schema import BOOKINGS, PAYMENTS
 from exchange.services.funding.terms import Terms
 from exchange.services.runtime import Context, Position
@@ -59,8 +60,13 @@ def steps_of(ctx: Context[Any], page: Page) -> Iterator[Step]:
                 guess = draft(key, kind, event.account_id, event.currency)
                 guess = replace(guess, amount=abs(event.amount), state=state)
                 yield partial(_note_booking, seq, event.amount, guess)
-            elif isinstance(event, RecordChanged):
-                for entry in _entries(seq, event):
+            elif isinstance(event, RecordChanged) and _is_written(seq, event):
+                record = event.record
+                if record.namespace == REMOVALS and (
+                    one := read_record(REMOVALS, record.key, record.value, Removal)
+                ):
+                    yield one
+                for entry in _entries(record):
                     blank = draft(entry.id, entry.kind, entry.account_id, entry.asset)
                     yield partial(_note_entry, seq, entry, blank)
 
@@ -84,10 +90,12 @@ def forget_lost(db: sa.Connection, rewind: Rewind) -> Rewound:
     return Rewound(outcome, {0: Position(rewind.kept[0])})
 
 
-def _entries(seq: int, event: RecordChanged) -> list[PaymentEntry]:
-    record = event.record
-    is_written = record.version == seq and not event.deleted  # a retry repeats the old version
-    if not (is_written and record.namespace == POSTINGS and record.key == ENTRIES):
+def _is_written(seq: int, event: RecordChanged) -> bool:
+    return event.record.version == seq and not event.deleted  # a retry repeats the old version
+
+
+def _entries(record: StoredRecord) -> list[PaymentEntry]:
+    if (record.namespace, record.key) != (POSTINGS, ENTRIES):
         return []
     return [
         x for x in read_record(POSTINGS, ENTRIES, record.value, list[PaymentEntry]) or () if x.state

@@ -44,6 +44,7 @@ PAYMENTS = sa.Table(
     sa.Column("posted", sa.Text),
     sa.Column("posted_seq", sa.BigInteger, index=True),
     sa.Column("is_unposted", sa.Boolean, index=True),
+    sa.Column("is_address_removed", sa.Boolean),
     sa.Index("funding_payments_by_owner", "member", "account", "number"),
 )
 BOOKINGS = sa.Table(
@@ -208,6 +209,7 @@ def _v3(op: Operations) -> None:
         sa.Column("posted", sa.Text, server_default=""),
         sa.Column("posted_seq", sa.BigInteger, server_default="0", index=True),
         sa.Column("is_unposted", sa.Boolean, server_default=sa.true(), index=True),
+        sa.Column("is_address_removed", sa.Boolean, server_default=sa.false()),
     ):
         op.add_column("funding_payments", column)
     op.create_index("ix_funding_payments_updated_ns", "funding_payments", ["updated_ns"])

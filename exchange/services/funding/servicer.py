@@ -34,7 +34,8 @@ from exchange.services.funding.payment import (
 )
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reconciliation.reconciler import Reconciler
-from exchange.services.funding.schema import ADDRESSES, PAYMENTS
+from exchange.services.funding.removals import Removal
+from exchange.services.funding.schema import PAYMENTS
 from exchange.services.funding.terms import ASSETS_MAX, Terms, checked_terms, line, terms_of
 from exchange.services.runtime import lookups
 
@@ -149,19 +150,13 @@ class Servicer(CustomerDesk):
         owner = await owner_of(self._ctx, request, call.principal)
         own = {"member": owner.member, "account": owner.account}
 
-        def erase(db: sa.Connection) -> int:
-            if row := db.execute(
-                PAYMENTS.select().filter_by(**own).where(PAYMENTS.c.state.in_(OPEN))
-            ).first():
-                raise from_row(row).conflict("finish or cancel it first")
-            db.execute(ADDRESSES.delete().filter_by(owner=owner.name))
-            return db.execute(
-                PAYMENTS.update().filter_by(**own).values(address="", memo="", note="")
-            ).rowcount
+        async def erase() -> int:
+            if unfinished := await self._books.where(PAYMENTS.c.state.in_(OPEN), **own):
+                raise unfinished[0].conflict("finish or cancel it first")
+            await self._books.remove(Removal(owner.name))
+            return len(await self._store.rows(sa.select(PAYMENTS.c.id).filter_by(**own)))
 
-        count = await self._books.exclusively(partial(self._store.write, erase))
-        await self._store.purge()
-        return pb.ErasePaymentDetailsResponse(payments=count)
+        return pb.ErasePaymentDetailsResponse(payments=await self._books.exclusively(erase))
 
     async def PublishLiabilities(self, request: Any, call: Call) -> pb.PublishLiabilitiesResponse:
         """Sign a new statement."""
