@@ -256,6 +256,10 @@ class Directory:
         """The terms of a perpetual; None for any other instrument."""
         return self._perpetuals.get(instrument_id)
 
+    def insurance_accounts(self) -> set[int]:
+        """The accounts that perpetuals name as their funds."""
+        return {terms.insurance_account_id for terms in self._perpetuals.values()}
+
     def member(self, member_id: int) -> Member | None:
         """The member with this id."""
         return self._members.get(member_id)

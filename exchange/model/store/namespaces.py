@@ -140,7 +140,7 @@ EX_DATES = _add("clearing.ex_date", "clearing", SKIPPED)
 """By instrument id: the time in nanoseconds from which the engine holds it for an ex-date."""
 CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)
 """What the engine keeps back until clearing has seen a trade: its proceeds, or bond interest."""
-OWN_ACCOUNTS = _add("clearing.own_account", "clearing", OPAQUE)
+OWN_ACCOUNTS = _add("clearing.own_account", "clearing", OPAQUE, MIRRORED)
 """By account id: the account holds the venue's own money, not a customer's."""
 DEFAULTERS = _add("clearing.defaulter", "clearing", OPAQUE)
 """By member name: its default is not paid, so no money leaves its accounts."""

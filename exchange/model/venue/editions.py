@@ -51,7 +51,7 @@ DEFAULTS: Final = {
         _FROM_03, "a Binance stop that would trigger at once is refused"
     ),
     "fund_withdrawals": Default(
-        _FROM_04, "an insurance fund's withdrawal needs a review, and equity that covers it"
+        _FROM_04, "an insurance fund pays out only by a reviewed withdrawal or move, within equity"
     ),
     "binance_resends": Default(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"

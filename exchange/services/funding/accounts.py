@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
-from exchange.model.store.namespaces import OWN_ACCOUNTS
 from exchange.rpc.access.account_stops import require_no_default
 from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
+from exchange.rpc.access.own_accounts import own_accounts
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.rpc.translate.named import named_member
@@ -78,16 +78,9 @@ def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
         raise refused("nobody can withdraw until the venue releases the market's kill switch")
 
 
-def is_the_venues(ctx: Context[Any], account_id: int) -> bool:
-    """Whether an account is declared the venue's own, or is a perpetual's insurance fund."""
-    terms = (
-        shard.directory.perpetual(one.instrument_id)
-        for shard in ctx.shards
-        for one in shard.directory.instruments()
-    )
-    return bool(ctx.records.version(OWN_ACCOUNTS, str(account_id))) or any(
-        one and one.insurance_account_id == account_id for one in terms
-    )
+def venue_accounts(ctx: Context[Any]) -> set[int]:
+    """The venue's own accounts, with the insurance funds of all shards."""
+    return own_accounts(*(shard.directory for shard in ctx.shards))
 
 
 async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:
@@ -95,7 +88,7 @@ async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:
 
     The engine sees only its own shard, and lets an account without a type sell what it lacks.
     """
-    if not is_the_venues(ctx, payment.account_id):
+    if payment.account_id not in venue_accounts(ctx):
         require_no_default(ctx.records, payment.member)
     free = {}
     for shard in ctx.shards:

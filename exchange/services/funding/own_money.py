@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from exchange.api.v1.accounting_service_pb2 import AssetSheet, GetBalanceSheetRequest
 from exchange.client import UnavailableError
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES, OWN_ACCOUNTS
-from exchange.model.venue.editions import default_of
+from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
+from exchange.rpc.access.own_accounts import guarded_accounts
 from exchange.rpc.translate.money import cash_amount, cash_text
-from exchange.services.funding.accounts import is_the_venues, refused
+from exchange.services.funding.accounts import refused, venue_accounts
 from exchange.services.funding.books import Books
 from exchange.services.funding.config import SANDBOX
 from exchange.services.funding.payment import APPROVED, SENDING, UNKNOWN, Payment
@@ -31,16 +31,13 @@ class OwnMoney:
 
     def is_guarded(self, account_id: int) -> bool:
         """Whether an account's withdrawals need a review and equity."""
-        ctx = self._ctx
-        if default_of(ctx.home.directory.edition, "fund_withdrawals"):
-            return is_the_venues(ctx, account_id)
-        return bool(ctx.records.version(OWN_ACCOUNTS, str(account_id)))
+        return account_id in guarded_accounts(*(shard.directory for shard in self._ctx.shards))
 
     async def require_equity(self, one: Payment) -> None:
         """Refuse to approve or pay more of the venue's own withdrawals than it can spare."""
         ctx = self._ctx
-        account = ctx.directory.account(one.account_id)
-        if (account and account.independent) or not self.is_guarded(one.account_id):
+        own = venue_accounts(ctx)
+        if one.account_id not in own or not self.is_guarded(one.account_id):
             return
         if not ctx.records.count(CLEARING_RULES) and not ctx.records.count(CLEARING_REQUESTS):
             return  # clearing has never run, so there is no balance sheet
@@ -53,7 +50,7 @@ class OwnMoney:
         earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
         is_leaving = PAYMENTS.c.state.in_(earlier)
         leaving = await self._books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
-        if one.net > free - sum(x.net for x in leaving if is_the_venues(ctx, x.account_id)):
+        if one.net > free - sum(x.net for x in leaving if x.account_id in own):
             raise refused(
                 f"{one.id} would pay out customers' money: the venue cannot spare "
                 f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"

@@ -26,6 +26,7 @@ from exchange.model.money.transfer import (
     TransferLeg,
     WithdrawalHold,
 )
+from exchange.rpc.access.own_accounts import refuse_handout
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -46,15 +47,18 @@ class AssetServicer:
         self._core = core
         self._desk = AdminDesk(core)
 
-    @admin_rpc(pb.TransferResponse)
-    def Transfer(self, request: pb.TransferRequest, by: Signature) -> Command:
+    async def Transfer(self, request: pb.TransferRequest, call: Call) -> pb.TransferResponse:
         """Move balances and positions."""
+        by = self._desk.signature(call, request.request_id)
         if not 1 <= len(request.legs) <= LEGS_MAX:
             raise invalid("legs", f"{len(request.legs)} given; a transfer has 2 to {LEGS_MAX}")
         legs = tuple(self._leg(leg, f"legs[{n}]") for n, leg in enumerate(request.legs))
         reason = check.text(request.reason, "reason")
         settles = check.identifier(request.settles, "settles")
-        return Transfer(int(request.allow_overdraft), legs, reason=reason, settles=settles, **by)
+        if not (call.principal.is_service and call.principal.gateway == "clearing"):
+            refuse_handout(self._core.directory, legs)
+        command = Transfer(int(request.allow_overdraft), legs, reason=reason, settles=settles, **by)
+        return await self._desk.answer(command, pb.TransferResponse)
 
     async def BookPayment(
         self, request: pb.BookPaymentRequest, call: Call

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from bisect import insort
-from collections.abc import Callable
 from copy import copy
 from fractions import Fraction
 
@@ -189,21 +188,15 @@ class Market:
         """The cash value of one base unit at the mark."""
         return value_at(instrument, self.mark(instrument))
 
-    def rate(
-        self,
-        unit: str,
-        *,
-        through_money: bool = False,
-        value: Callable[[Instrument], int] | None = None,
-    ) -> tuple[str, Fraction]:
+    def rate(self, unit: str, *, through_money: bool = False) -> tuple[str, Fraction]:
         """The currency that a unit is booked in, and its value. A coin's oldest pair gives that."""
-        rate, seen, value = Fraction(1), set(), value or self.unit_value
+        rate, seen = Fraction(1), set()
         if instrument := self.security(unit):
-            unit, rate = instrument.currency, Fraction(value(instrument))
+            unit, rate = instrument.currency, Fraction(self.unit_value(instrument))
         while unit in self.pairs and unit not in seen and (through_money or unit not in self.money):
             seen.add(unit)
             pair = self.instruments[self.pairs[unit]]
-            unit, rate = pair.currency, rate * Fraction(value(pair), pair.base_scale)
+            unit, rate = pair.currency, rate * Fraction(self.unit_value(pair), pair.base_scale)
         return unit, rate
 
     def cost(self, unit: str, amount: int, price: int = 0) -> int | None:

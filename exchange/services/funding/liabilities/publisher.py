@@ -17,12 +17,12 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault
-from exchange.ledger.claims import insurance_accounts, margin_pools
+from exchange.ledger.claims import margin_pools
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.model.store.namespaces import INBOX, MARKS, MOVES, OUTBOX, OWN_ACCOUNTS, RECEIVED
+from exchange.model.store.namespaces import INBOX, MARKS, MOVES, OUTBOX, RECEIVED
 from exchange.model.store.shard_moves import RUNNING, Move
 from exchange.model.units import DAY_NS
-from exchange.services.funding.accounts import refused
+from exchange.services.funding.accounts import refused, venue_accounts
 from exchange.services.funding.books import Books
 from exchange.services.funding.liabilities.sum_tree import (
     FORMAT,
@@ -35,7 +35,7 @@ from exchange.services.funding.liabilities.sum_tree import (
 )
 from exchange.services.funding.payment import OPEN
 from exchange.services.funding.schema import KEYS, LEAVES, NODES, PAYMENTS, STATEMENTS
-from exchange.services.runtime.lookups import timestamp
+from exchange.services.runtime.lookups import account_names, timestamp
 
 CHUNK_NODES = 64
 CHECK_S = 60.0
@@ -100,16 +100,16 @@ class Publisher:
         for one in await self._books.where(is_unbooked=True):
             await self._books.find(one.id)
         before = await self._traffic()
-        own, declared = set[str](), {key for key, _ in ctx.records.items(OWN_ACCOUNTS)}
         for shard in ctx.shards:
             if (taken := await shard.if_up(shard.snapshot())) is None:
                 raise shard.outage()
             events.append(str(taken[1].seq))
-            own |= await asyncio.to_thread(_add_cash, balances, taken[0], declared)
+            await asyncio.to_thread(_add_cash, balances, taken[0])
         if before is None or before != await self._traffic():
             raise refused("funds or a symbol are moving between shards; try again")
         for one in await self._books.where(PAYMENTS.c.state.in_(OPEN), kind=WITHDRAWAL):
             balances[one.asset][one.owner] -= one.booked  # debited, but still owed
+        own = ["/".join(account_names(ctx.directory, key)) for key in venue_accounts(ctx)]
         for owed in balances.values():
             for owner in own:
                 del owed[owner]
@@ -163,8 +163,7 @@ class Publisher:
         return pb.SignedLiabilities(**signed)
 
 
-def _add_cash(balances: Balances, engine: Engine, declared: set[str]) -> set[str]:
-    """Returns the accounts that are the venue's own: the `declared` ids and the insurance funds."""
+def _add_cash(balances: Balances, engine: Engine) -> None:
     members = {one.member_id: one.name for one in engine.members()}
     owners = {x.account_id: f"{members[x.member_id]}/{x.name}" for x in engine.accounts()}
     for key, owner in owners.items():
@@ -173,9 +172,6 @@ def _add_cash(balances: Balances, engine: Engine, declared: set[str]) -> set[str
                 balances[row.currency][owner] += row.cash
     for pool in margin_pools(engine):
         balances[pool.currency][owners[pool.account_id]] += pool.claim
-    funds = set(insurance_accounts(engine).values())
-    shared = (x.account_id for x in engine.accounts() if not x.independent)
-    return {owners[key] for key in shared if key in funds or str(key) in declared}
 
 
 def _save_tree(db: sa.Connection, number: int, asset: str, owed: Counter[str]) -> Total:
