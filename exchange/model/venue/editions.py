@@ -53,6 +53,9 @@ DEFAULTS: Final = {
     "fund_withdrawals": Default(
         _FROM_04, "an insurance fund pays out only by a reviewed withdrawal or move, within equity"
     ),
+    "reopen_deposits": Default(
+        _FROM_04, "a failed deposit that its custodian then reports as completed goes to review"
+    ),
     "binance_resends": Default(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
     ),

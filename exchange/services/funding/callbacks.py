@@ -9,6 +9,7 @@ import msgspec
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.venue.editions import default_of
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.accounts import named_owner
 from exchange.services.funding.books import Books
@@ -72,6 +73,9 @@ async def _deposit(books: Books, name: str, report: DepositReport) -> Payment:
         one.state == REJECTED or (one.state == REVIEW and one.undone_as)
     ):
         return await books.change(one, state=one.undone_as or FAILED, note=report.reason)
+    may_reopen = default_of(books.ctx.home.directory.edition, "reopen_deposits")
+    if (report.status, one.state) == (COMPLETED, FAILED) and not may_reopen:
+        raise one.conflict("if the money has arrived after all, report it under a new reference")
     is_final = report.status == COMPLETED and report.confirmations >= terms.confirmations
     if is_final and one.state in {FAILED, REVERSED}:  # mined again, or an overtaken callback
         note = "reported again after it had failed; the venue checks that it has arrived"

@@ -11,6 +11,7 @@ import time
 from functools import partial
 from typing import Any
 
+import msgspec
 import sqlalchemy as sa
 from msgspec.structs import replace
 
@@ -47,8 +48,16 @@ from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
+
+class Handover(msgspec.Struct, frozen=True):
+    """The newest hand-over as release 0.3.0 logs it, and the record version of the one before."""
+
+    id: str
+    previous: int
+
+
 HANDOVER, HISTORY = "handover", "history"
-SUPERSEDED = b'{"id":"","previous":-1}'
+SUPERSEDED = msgspec.json.encode(Handover("", -1))
 """Under HANDOVER: after a rollback, 0.3.0 doubts every open withdrawal in its old store."""
 
 SCAN_S = 0.5

@@ -44,6 +44,8 @@ from exchange.services.runtime.state.store_rewind import Rewound
 ENTRIES = "payments"
 """The key of the record to which all entries are written."""
 
+CASH = kinds_of(CashAdjusted)
+"""The bookings alone. Release 0.3.0 has this name."""
 KINDS = kinds_of(CashAdjusted, RecordChanged)
 Step = Callable[[sa.Connection], bool]
 """Stores one event. True if that recovered something which the store had lost."""
