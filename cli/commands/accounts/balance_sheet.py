@@ -49,7 +49,7 @@ def balance_sheet(app: App, /, **fields: str | None) -> None:
             warn(f"warning: the venue owes {sheet.equity[1:]} {sheet.asset} more than it has")
         if Decimal(sheet.shortfall or 0):
             missing = f"{sheet.shortfall} {sheet.asset}"
-            warn(f"warning: {missing} was missing at the last `exctl funding reconcile`")
+            warn(f"warning: {missing} is missing and not booked; see `exctl funding reconcile`")
         for line in sheet.lines:
             if line.name == "custody:unassigned" and Decimal(line.amount) > 0:
                 warn(f"warning: {line.amount} {sheet.asset} came through no custodian")

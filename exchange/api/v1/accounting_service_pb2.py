@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n(exchange/api/v1/accounting_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"L\n\x0cHouseBalance\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x0f\n\x07section\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\"7\n\x18ListHouseAccountsRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61te\x18\x02 \x01(\t\"L\n\x19ListHouseAccountsResponse\x12/\n\x08\x62\x61lances\x18\x01 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\"I\n\x16GetBalanceSheetRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61te\x18\x02 \x01(\t\x12\x12\n\nstart_date\x18\x03 \x01(\t\"\xe7\x01\n\nAssetSheet\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12,\n\x05lines\x18\x02 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\x12\x0e\n\x06\x61ssets\x18\x03 \x01(\t\x12\x13\n\x0bliabilities\x18\x04 \x01(\t\x12\x0e\n\x06\x65quity\x18\x05 \x01(\t\x12\x11\n\tcustomers\x18\x06 \x01(\t\x12-\n\x06income\x18\x07 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\x12\x12\n\nnet_income\x18\x08 \x01(\t\x12\x11\n\tshortfall\x18\t \x01(\t\"x\n\x17GetBalanceSheetResponse\x12\x0c\n\x04\x64\x61te\x18\x01 \x01(\t\x12\x0e\n\x06\x63losed\x18\x02 \x01(\x08\x12\x12\n\nstart_date\x18\x03 \x01(\t\x12+\n\x06sheets\x18\x04 \x03(\x0b\x32\x1b.exchange.api.v1.AssetSheet\"u\n\x17ListJournalLinesRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x12\n\nstart_date\x18\x02 \x01(\t\x12\x10\n\x08\x65nd_date\x18\x03 \x01(\t\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"\x87\x01\n\x0bJournalLine\x12\x0c\n\x04\x64\x61te\x18\x01 \x01(\t\x12\r\n\x05\x65ntry\x18\x02 \x01(\x04\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x11\n\treference\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\r\n\x05\x61sset\x18\x06 \x01(\t\x12\r\n\x05\x64\x65\x62it\x18\x07 \x01(\t\x12\x0e\n\x06\x63redit\x18\x08 \x01(\t\"`\n\x18ListJournalLinesResponse\x12+\n\x05lines\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.JournalLine\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x8c\x01\n\x15MoveHouseFundsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06source\x18\x02 \x01(\t\x12\x0e\n\x06target\x18\x03 \x01(\t\x12\r\n\x05\x61sset\x18\x04 \x01(\t\x12\x0e\n\x06\x61mount\x18\x05 \x01(\t\x12\x0e\n\x06reason\x18\x06 \x01(\t\x12\x10\n\x08to_shard\x18\x07 \x01(\t\")\n\x16MoveHouseFundsResponse\x12\x0f\n\x07summary\x18\x01 \x01(\t\"I\n\x14SetOwnAccountRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\r\n\x05owner\x18\x02 \x01(\t\x12\x0e\n\x06remove\x18\x03 \x01(\x08\"(\n\x15SetOwnAccountResponse\x12\x0f\n\x07summary\x18\x01 \x01(\t2\xaf\x06\n\x11\x41\x63\x63ountingService\x12\x9a\x01\n\x11ListHouseAccounts\x12).exchange.api.v1.ListHouseAccountsRequest\x1a*.exchange.api.v1.ListHouseAccountsResponse\".\xca\xf3\x18*\n\nvenue_read\x10\x0b \x01J\x18GET /accounting/accounts\x12\x99\x01\n\x0fGetBalanceSheet\x12\'.exchange.api.v1.GetBalanceSheetRequest\x1a(.exchange.api.v1.GetBalanceSheetResponse\"3\xca\xf3\x18/\n\nvenue_read\x10\x0b \x01J\x1dGET /accounting/balance-sheet\x12\x96\x01\n\x10ListJournalLines\x12(.exchange.api.v1.ListJournalLinesRequest\x1a).exchange.api.v1.ListJournalLinesResponse\"-\xca\xf3\x18)\n\nvenue_read\x10\x0b \x01J\x17GET /accounting/journal\x12\x99\x01\n\x0eMoveHouseFunds\x12&.exchange.api.v1.MoveHouseFundsRequest\x1a\'.exchange.api.v1.MoveHouseFundsResponse\"6\xca\xf3\x18\x32\n\x08\x63learing\x10\x0b\x42\x04\x63\x61shJ\x16POST /accounting/movesz\x06\x61lways\x12\x9d\x01\n\rSetOwnAccount\x12%.exchange.api.v1.SetOwnAccountRequest\x1a&.exchange.api.v1.SetOwnAccountResponse\"=\xca\xf3\x18\x39\n\x08\x63learing\x10\x0b\x42\x04\x63\x61shJ\x1dPOST /accounting/own-accountsz\x06\x61lways\x1a\x0c\xca\xf3\x18\x08\x63learingb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n(exchange/api/v1/accounting_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"L\n\x0cHouseBalance\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x61sset\x18\x02 \x01(\t\x12\x0f\n\x07section\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\"7\n\x18ListHouseAccountsRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61te\x18\x02 \x01(\t\"{\n\x19ListHouseAccountsResponse\x12/\n\x08\x62\x61lances\x18\x01 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\x12-\n\x06losses\x18\x02 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\"I\n\x16GetBalanceSheetRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61te\x18\x02 \x01(\t\x12\x12\n\nstart_date\x18\x03 \x01(\t\"\xf6\x01\n\nAssetSheet\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12,\n\x05lines\x18\x02 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\x12\x0e\n\x06\x61ssets\x18\x03 \x01(\t\x12\x13\n\x0bliabilities\x18\x04 \x01(\t\x12\x0e\n\x06\x65quity\x18\x05 \x01(\t\x12\x11\n\tcustomers\x18\x06 \x01(\t\x12-\n\x06income\x18\x07 \x03(\x0b\x32\x1d.exchange.api.v1.HouseBalance\x12\x12\n\nnet_income\x18\x08 \x01(\t\x12\x11\n\tshortfall\x18\t \x01(\t\x12\r\n\x05spare\x18\n \x01(\t\"x\n\x17GetBalanceSheetResponse\x12\x0c\n\x04\x64\x61te\x18\x01 \x01(\t\x12\x0e\n\x06\x63losed\x18\x02 \x01(\x08\x12\x12\n\nstart_date\x18\x03 \x01(\t\x12+\n\x06sheets\x18\x04 \x03(\x0b\x32\x1b.exchange.api.v1.AssetSheet\"u\n\x17ListJournalLinesRequest\x12\r\n\x05\x61sset\x18\x01 \x01(\t\x12\x12\n\nstart_date\x18\x02 \x01(\t\x12\x10\n\x08\x65nd_date\x18\x03 \x01(\t\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"\x87\x01\n\x0bJournalLine\x12\x0c\n\x04\x64\x61te\x18\x01 \x01(\t\x12\r\n\x05\x65ntry\x18\x02 \x01(\x04\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x11\n\treference\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\r\n\x05\x61sset\x18\x06 \x01(\t\x12\r\n\x05\x64\x65\x62it\x18\x07 \x01(\t\x12\x0e\n\x06\x63redit\x18\x08 \x01(\t\"`\n\x18ListJournalLinesResponse\x12+\n\x05lines\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.JournalLine\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x8c\x01\n\x15MoveHouseFundsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06source\x18\x02 \x01(\t\x12\x0e\n\x06target\x18\x03 \x01(\t\x12\r\n\x05\x61sset\x18\x04 \x01(\t\x12\x0e\n\x06\x61mount\x18\x05 \x01(\t\x12\x0e\n\x06reason\x18\x06 \x01(\t\x12\x10\n\x08to_shard\x18\x07 \x01(\t\")\n\x16MoveHouseFundsResponse\x12\x0f\n\x07summary\x18\x01 \x01(\t\"I\n\x14SetOwnAccountRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\r\n\x05owner\x18\x02 \x01(\t\x12\x0e\n\x06remove\x18\x03 \x01(\x08\"(\n\x15SetOwnAccountResponse\x12\x0f\n\x07summary\x18\x01 \x01(\t2\xaf\x06\n\x11\x41\x63\x63ountingService\x12\x9a\x01\n\x11ListHouseAccounts\x12).exchange.api.v1.ListHouseAccountsRequest\x1a*.exchange.api.v1.ListHouseAccountsResponse\".\xca\xf3\x18*\n\nvenue_read\x10\x0b \x01J\x18GET /accounting/accounts\x12\x99\x01\n\x0fGetBalanceSheet\x12\'.exchange.api.v1.GetBalanceSheetRequest\x1a(.exchange.api.v1.GetBalanceSheetResponse\"3\xca\xf3\x18/\n\nvenue_read\x10\x0b \x01J\x1dGET /accounting/balance-sheet\x12\x96\x01\n\x10ListJournalLines\x12(.exchange.api.v1.ListJournalLinesRequest\x1a).exchange.api.v1.ListJournalLinesResponse\"-\xca\xf3\x18)\n\nvenue_read\x10\x0b \x01J\x17GET /accounting/journal\x12\x99\x01\n\x0eMoveHouseFunds\x12&.exchange.api.v1.MoveHouseFundsRequest\x1a\'.exchange.api.v1.MoveHouseFundsResponse\"6\xca\xf3\x18\x32\n\x08\x63learing\x10\x0b\x42\x04\x63\x61shJ\x16POST /accounting/movesz\x06\x61lways\x12\x9d\x01\n\rSetOwnAccount\x12%.exchange.api.v1.SetOwnAccountRequest\x1a&.exchange.api.v1.SetOwnAccountResponse\"=\xca\xf3\x18\x39\n\x08\x63learing\x10\x0b\x42\x04\x63\x61shJ\x1dPOST /accounting/own-accountsz\x06\x61lways\x1a\x0c\xca\xf3\x18\x08\x63learingb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -49,27 +49,27 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LISTHOUSEACCOUNTSREQUEST']._serialized_start=170
   _globals['_LISTHOUSEACCOUNTSREQUEST']._serialized_end=225
   _globals['_LISTHOUSEACCOUNTSRESPONSE']._serialized_start=227
-  _globals['_LISTHOUSEACCOUNTSRESPONSE']._serialized_end=303
-  _globals['_GETBALANCESHEETREQUEST']._serialized_start=305
-  _globals['_GETBALANCESHEETREQUEST']._serialized_end=378
-  _globals['_ASSETSHEET']._serialized_start=381
-  _globals['_ASSETSHEET']._serialized_end=612
-  _globals['_GETBALANCESHEETRESPONSE']._serialized_start=614
-  _globals['_GETBALANCESHEETRESPONSE']._serialized_end=734
-  _globals['_LISTJOURNALLINESREQUEST']._serialized_start=736
-  _globals['_LISTJOURNALLINESREQUEST']._serialized_end=853
-  _globals['_JOURNALLINE']._serialized_start=856
-  _globals['_JOURNALLINE']._serialized_end=991
-  _globals['_LISTJOURNALLINESRESPONSE']._serialized_start=993
-  _globals['_LISTJOURNALLINESRESPONSE']._serialized_end=1089
-  _globals['_MOVEHOUSEFUNDSREQUEST']._serialized_start=1092
-  _globals['_MOVEHOUSEFUNDSREQUEST']._serialized_end=1232
-  _globals['_MOVEHOUSEFUNDSRESPONSE']._serialized_start=1234
-  _globals['_MOVEHOUSEFUNDSRESPONSE']._serialized_end=1275
-  _globals['_SETOWNACCOUNTREQUEST']._serialized_start=1277
-  _globals['_SETOWNACCOUNTREQUEST']._serialized_end=1350
-  _globals['_SETOWNACCOUNTRESPONSE']._serialized_start=1352
-  _globals['_SETOWNACCOUNTRESPONSE']._serialized_end=1392
-  _globals['_ACCOUNTINGSERVICE']._serialized_start=1395
-  _globals['_ACCOUNTINGSERVICE']._serialized_end=2210
+  _globals['_LISTHOUSEACCOUNTSRESPONSE']._serialized_end=350
+  _globals['_GETBALANCESHEETREQUEST']._serialized_start=352
+  _globals['_GETBALANCESHEETREQUEST']._serialized_end=425
+  _globals['_ASSETSHEET']._serialized_start=428
+  _globals['_ASSETSHEET']._serialized_end=674
+  _globals['_GETBALANCESHEETRESPONSE']._serialized_start=676
+  _globals['_GETBALANCESHEETRESPONSE']._serialized_end=796
+  _globals['_LISTJOURNALLINESREQUEST']._serialized_start=798
+  _globals['_LISTJOURNALLINESREQUEST']._serialized_end=915
+  _globals['_JOURNALLINE']._serialized_start=918
+  _globals['_JOURNALLINE']._serialized_end=1053
+  _globals['_LISTJOURNALLINESRESPONSE']._serialized_start=1055
+  _globals['_LISTJOURNALLINESRESPONSE']._serialized_end=1151
+  _globals['_MOVEHOUSEFUNDSREQUEST']._serialized_start=1154
+  _globals['_MOVEHOUSEFUNDSREQUEST']._serialized_end=1294
+  _globals['_MOVEHOUSEFUNDSRESPONSE']._serialized_start=1296
+  _globals['_MOVEHOUSEFUNDSRESPONSE']._serialized_end=1337
+  _globals['_SETOWNACCOUNTREQUEST']._serialized_start=1339
+  _globals['_SETOWNACCOUNTREQUEST']._serialized_end=1412
+  _globals['_SETOWNACCOUNTRESPONSE']._serialized_start=1414
+  _globals['_SETOWNACCOUNTRESPONSE']._serialized_end=1454
+  _globals['_ACCOUNTINGSERVICE']._serialized_start=1457
+  _globals['_ACCOUNTINGSERVICE']._serialized_end=2272
 # @@protoc_insertion_point(module_scope)

@@ -28,10 +28,12 @@ class ListHouseAccountsRequest(_message.Message):
     def __init__(self, asset: _Optional[str] = ..., date: _Optional[str] = ...) -> None: ...
 
 class ListHouseAccountsResponse(_message.Message):
-    __slots__ = ("balances",)
+    __slots__ = ("balances", "losses")
     BALANCES_FIELD_NUMBER: _ClassVar[int]
+    LOSSES_FIELD_NUMBER: _ClassVar[int]
     balances: _containers.RepeatedCompositeFieldContainer[HouseBalance]
-    def __init__(self, balances: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ...) -> None: ...
+    losses: _containers.RepeatedCompositeFieldContainer[HouseBalance]
+    def __init__(self, balances: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., losses: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ...) -> None: ...
 
 class GetBalanceSheetRequest(_message.Message):
     __slots__ = ("asset", "date", "start_date")
@@ -44,7 +46,7 @@ class GetBalanceSheetRequest(_message.Message):
     def __init__(self, asset: _Optional[str] = ..., date: _Optional[str] = ..., start_date: _Optional[str] = ...) -> None: ...
 
 class AssetSheet(_message.Message):
-    __slots__ = ("asset", "lines", "assets", "liabilities", "equity", "customers", "income", "net_income", "shortfall")
+    __slots__ = ("asset", "lines", "assets", "liabilities", "equity", "customers", "income", "net_income", "shortfall", "spare")
     ASSET_FIELD_NUMBER: _ClassVar[int]
     LINES_FIELD_NUMBER: _ClassVar[int]
     ASSETS_FIELD_NUMBER: _ClassVar[int]
@@ -54,6 +56,7 @@ class AssetSheet(_message.Message):
     INCOME_FIELD_NUMBER: _ClassVar[int]
     NET_INCOME_FIELD_NUMBER: _ClassVar[int]
     SHORTFALL_FIELD_NUMBER: _ClassVar[int]
+    SPARE_FIELD_NUMBER: _ClassVar[int]
     asset: str
     lines: _containers.RepeatedCompositeFieldContainer[HouseBalance]
     assets: str
@@ -63,7 +66,8 @@ class AssetSheet(_message.Message):
     income: _containers.RepeatedCompositeFieldContainer[HouseBalance]
     net_income: str
     shortfall: str
-    def __init__(self, asset: _Optional[str] = ..., lines: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., assets: _Optional[str] = ..., liabilities: _Optional[str] = ..., equity: _Optional[str] = ..., customers: _Optional[str] = ..., income: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., net_income: _Optional[str] = ..., shortfall: _Optional[str] = ...) -> None: ...
+    spare: str
+    def __init__(self, asset: _Optional[str] = ..., lines: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., assets: _Optional[str] = ..., liabilities: _Optional[str] = ..., equity: _Optional[str] = ..., customers: _Optional[str] = ..., income: _Optional[_Iterable[_Union[HouseBalance, _Mapping]]] = ..., net_income: _Optional[str] = ..., shortfall: _Optional[str] = ..., spare: _Optional[str] = ...) -> None: ...
 
 class GetBalanceSheetResponse(_message.Message):
     __slots__ = ("date", "closed", "start_date", "sheets")

@@ -15,6 +15,47 @@ DEPOSIT, WITHDRAWAL, REFUND, REVERSAL = "deposit", "withdrawal", "refund", "reve
 COSTS = "costs"
 """The kind of a `PaymentPosting` with all that a custodian has spent on network fees."""
 
+UNASSIGNED = "unassigned"
+"""In place of a custodian, for money that was booked by hand."""
+NAMESAKE = "unassigned.custodian"
+"""The ledger's name for a custodian that is configured as `unassigned`."""
+
+
+def ledger_name(custodian: str) -> str:
+    """What the ledger and reconciliation call a configured custodian."""
+    return NAMESAKE if custodian == UNASSIGNED else custodian
+
+
+def configured_name(name: str) -> str:
+    """The reverse of `ledger_name`."""
+    return UNASSIGNED if name == NAMESAKE else name
+
+
+class Shortfall(msgspec.Struct, frozen=True):
+    """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows.
+
+    Attributes:
+        covered_by: describes a later statement without it, for a second person to confirm.
+        losses: all that staff had booked as lost at this custodian when `amount` was found.
+        is_insolvent: the books agree again, but the asset's equity is negative.
+    """
+
+    amount: int = 0
+    date: str = ""
+    is_accepted: bool = False
+    covered_by: str = ""
+    losses: int = 0
+    is_insolvent: bool = False
+
+    @property
+    def is_covered(self) -> bool:
+        """Whether only its stop remains."""
+        return bool(self.covered_by) or self.is_insolvent
+
+    def unbooked(self, losses: int) -> int:
+        """The part that the equity has not borne, given the custodian's booked losses now."""
+        return max(self.amount - max(losses - self.losses, 0), 0)
+
 
 class PaymentPosting(msgspec.Struct, frozen=True):
     """All that one payment has moved so far, in cash units, for the general ledger.

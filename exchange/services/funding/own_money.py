@@ -13,10 +13,8 @@ from exchange.rpc.access.own_accounts import guarded_accounts
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.services.funding.accounts import refused, venue_accounts
 from exchange.services.funding.books import Books
-from exchange.services.funding.config import SANDBOX
-from exchange.services.funding.payment import APPROVED, SENDING, UNKNOWN, Payment
+from exchange.services.funding.payment import APPROVED, COMPLETED, SENDING, UNKNOWN, Payment
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.stops import UNASSIGNED
 
 PAUSE_S = 60.0
 """After clearing gave no answer. All payments wait while it is asked."""
@@ -41,14 +39,10 @@ class OwnMoney:
             return
         if not ctx.records.count(CLEARING_RULES) and not ctx.records.count(CLEARING_REQUESTS):
             return  # clearing has never run, so there is no balance sheet
-        free = 0
-        for sheet in await self._sheets(one):
-            free += cash_amount(sheet.equity, "equity") - cash_amount(sheet.shortfall, "shortfall")
-            for line in sheet.lines:
-                if line.name == f"custody:{UNASSIGNED}" and one.custodian != SANDBOX:
-                    free -= max(cash_amount(line.amount, "amount"), 0)
+        free = sum(cash_amount(sheet.spare, "spare") for sheet in await self._sheets(one))
         earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
-        is_leaving = PAYMENTS.c.state.in_(earlier)
+        is_off_sheet = (PAYMENTS.c.state == COMPLETED) & PAYMENTS.c.is_unposted
+        is_leaving = PAYMENTS.c.state.in_(earlier) | is_off_sheet
         leaving = await self._books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
         if one.net > free - sum(x.net for x in leaving if x.account_id in own):
             raise refused(

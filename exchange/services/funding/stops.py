@@ -11,27 +11,14 @@ from msgspec.structs import replace
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
+from exchange.model.money.payments import UNASSIGNED, Shortfall
 from exchange.model.store.namespaces import ACCOUNT_STOPS, SHORTFALLS
 from exchange.rpc.access.account_stops import stop_key
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime import Context
 
-UNASSIGNED = "unassigned"
-"""In place of a custodian, for money that was booked by hand."""
 LIVE, STATEMENT = "custodian", "statement"
-
-
-class Shortfall(msgspec.Struct, frozen=True):
-    """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows.
-
-    `covered_by` describes a later statement without it, which a second person has yet to confirm.
-    """
-
-    amount: int = 0
-    date: str = ""
-    is_accepted: bool = False
-    covered_by: str = ""
 
 
 async def stop_account(ctx: Context[Any], deposit: Payment) -> None:
@@ -52,6 +39,8 @@ def remedy(key: str, found: Shortfall) -> str:
     """What ends a shortfall's stop once the books are right."""
     if found.covered_by:
         return f"a second person approves `exctl funding release {key.partition('/')[0]}`"
+    if found.is_insolvent:
+        return "new capital covers the loss and is reconciled"
     if key.endswith(f"/{STATEMENT}"):
         day = found.date or "today"
         return f"`exctl funding reconcile FILE` matches a statement of {day} or later"
@@ -74,8 +63,12 @@ def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
             reason = f"custodian {name} lacks {amount}"
             if found.covered_by:
                 reason = f"custodian {name} lacked {amount} before {found.covered_by}"
+            elif found.is_insolvent:
+                reason = f"custody:{name} is reconciled"
             elif name == UNASSIGNED:
-                reason = f"{amount} in custody:{name} was booked by hand and is at no custodian"
+                reason = f"{amount} was booked by hand or in the sandbox, and is at no custodian"
+            if found.is_insolvent:
+                reason += f", but the venue's equity in {asset} is negative"
             yield pb.PayoutStop(target=asset, reason=reason, version=record.version)
 
 
@@ -126,7 +119,7 @@ async def release(ctx: Context[Any], request: pb.ReleasePayoutsRequest) -> list[
     keys = {record.version: key for key, record in ctx.records.items(SHORTFALLS)}
     for stop in found:
         if (key := keys.get(stop.version)) and (short := shortfall(ctx.records, key)):
-            if short.covered_by:
+            if short.is_covered:
                 await ctx.home.client.delete_record(SHORTFALLS, key)
                 continue
             accepted = msgspec.json.encode(replace(short, is_accepted=True))

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from exchange.api.v1 import accounting_service_pb2 as pb
 from exchange.errors import invalid
+from exchange.ledger.claims import Pool
 from exchange.model.market.instrument import CURRENCY_PATTERN
+from exchange.model.money.payments import NAMESAKE
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounting import closing
+from exchange.services.clearing.accounting.solvency import Custody
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.general_ledger import MOVE
@@ -77,11 +81,11 @@ def read(books: Books, request: pb.MoveHouseFundsRequest) -> Move:
     return move
 
 
-def require_funds(books: Books, move: Move, missing: int) -> None:
+def require_funds(books: Books, move: Move, custody: Custody, pools: Iterable[Pool] | None) -> None:
     """Refuse a move that its source cannot pay, or that would hand out customers' money.
 
-    `missing` is what no custodian holds of the asset. This runs before a request is logged, and
-    never on replay: books that were opened at another event must still repeat every move.
+    This runs before a request is logged, and never on replay: books that were opened at another
+    event must still repeat every move.
     """
     source, target, asset, *_ = move
     balances = books.general.balances
@@ -113,7 +117,7 @@ def require_funds(books: Books, move: Move, missing: int) -> None:
     if target.name == chart.CUSTOMERS or (target.name.startswith(chart.OWN) and not is_from_own):
         free = sum(
             min(credit, 0) if name.startswith(chart.OWN) and not is_from_own else credit
-            for (name, unit), credit in closing.now(books).balances.items()
+            for (name, unit), credit in closing.now(books, pools).balances.items()
             if unit == asset and chart.section(name) == chart.EQUITY
         )
         counted = (chart.INSURANCE, chart.OWN) if is_from_own else chart.INSURANCE
@@ -123,7 +127,9 @@ def require_funds(books: Books, move: Move, missing: int) -> None:
             if unit == asset and books.general.name_of(account).startswith(counted)
         )
         _require(
-            move, free - missing, "after losses and what no custodian holds, the venue can spare"
+            move,
+            custody.spare(books, asset, free),
+            "after losses and what no custodian holds, the venue can spare",
         )
 
 
@@ -155,6 +161,7 @@ def _apply(books: Books, move: Move) -> str:
                 general.post(MOVE, asset, credit, debit=chart.UNASSIGNED, credit=side.name)
             if move.is_custody and side.name == chart.OTHER:
                 general.earned.add((chart.OTHER, asset), credit)
+                general.losses.add(((target if side is source else source).name, asset), -credit)
     if target.name == chart.CUSTOMERS:
         expense = chart.WRITE_OFFS if source.name == chart.WRITE_OFFS else chart.OTHER
         general.earned.add((expense, asset), -amount)
@@ -188,7 +195,10 @@ def account_named(books: Books, given: str) -> int:
 
 def _side(books: Books, given: str, field: str) -> Side:
     name = given.strip().lower()
-    if re.fullmatch(rf"{chart.CUSTODY}[a-z0-9_-]{{1,32}}", name):
+    if (
+        re.fullmatch(rf"{chart.CUSTODY}[a-z0-9_-]{{1,32}}", name)
+        or name == chart.CUSTODY + NAMESAKE
+    ):
         is_known = any(known == name for known, _ in books.general.balances)
         is_empty = field == "target" and not is_known
         return Side(name, 0, f"{name} (which has nothing so far)" if is_empty else name)

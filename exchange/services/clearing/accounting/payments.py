@@ -8,7 +8,14 @@ from contextlib import contextmanager
 from msgspec.structs import replace
 
 from exchange.feeds.refdata.records import read_record
-from exchange.model.money.payments import COSTS, DEPOSIT, REVERSAL, WITHDRAWAL, PaymentPosting
+from exchange.model.money.payments import (
+    COSTS,
+    DEPOSIT,
+    REVERSAL,
+    WITHDRAWAL,
+    PaymentPosting,
+    ledger_name,
+)
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.model.store.record_store import StoredRecord
 from exchange.services.clearing.books import chart
@@ -65,7 +72,7 @@ def _book(books: Books, one: PaymentPosting, sign: int) -> None:
         owner = general.name_of(one.account_id)
         rest = chart.UNPAID if owner == chart.CUSTOMERS else owner
     fees = chart.NETWORK_FEES if one.kind == COSTS else chart.PAYMENT_FEES
-    custody = chart.CUSTODY + one.custodian if one.custodian else chart.UNASSIGNED
+    custody = chart.CUSTODY + ledger_name(one.custodian) if one.custodian else chart.UNASSIGNED
     general.post(one.kind, one.asset, sign * one.custody, debit=custody, credit=rest)
     general.post(one.kind, one.asset, sign * one.booked, debit=rest, credit=chart.UNASSIGNED)
     general.post("payment fee", one.asset, sign * one.fee, debit=rest, credit=fees)

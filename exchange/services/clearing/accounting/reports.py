@@ -14,6 +14,7 @@ from exchange.ledger.claims import Pool
 from exchange.rpc.translate.page_token import encode_page_token
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounting import closing
+from exchange.services.clearing.accounting.solvency import Custody
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.general_ledger import VALUATION, Line
@@ -34,13 +35,22 @@ def house_accounts(books: Books, request: pb.ListHouseAccountsRequest) -> Any:
     past = _past(books, day_of(books, request.date, "date"))
     found = _by_asset(past.balances if past else books.general.balances, request.asset)
     rows = (row for asset in sorted(found) for row in _rows(asset, found[asset]))
+    losses = (
+        pb.HouseBalance(name=name, asset=asset, amount=text(amount))
+        for asset, lost in _by_asset(books.general.losses, request.asset).items()
+        for name, amount in lost.items()
+    )
     return pb.ListHouseAccountsResponse(
-        balances=(x for x in rows if not chart.is_valued(x.name) and x.name != chart.VARIATION)
+        balances=(x for x in rows if not chart.is_valued(x.name) and x.name != chart.VARIATION),
+        losses=losses,
     )
 
 
 def balance_sheet(
-    books: Books, request: pb.GetBalanceSheetRequest, pools: Iterable[Pool] | None = None
+    books: Books,
+    request: pb.GetBalanceSheetRequest,
+    pools: Iterable[Pool] | None = None,
+    custody: Custody | None = None,
 ) -> pb.GetBalanceSheetResponse:
     """Each asset's sheet. `pools` are the engines', if the books' own do not suffice."""
     day = day_of(books, request.date, "date")
@@ -58,7 +68,7 @@ def balance_sheet(
         totals = Counter[str]()
         for name, credit in held[asset].items():
             totals[chart.section(name)] += chart.shown(name, credit)
-        answer.sheets.add(
+        sheet = answer.sheets.add(
             asset=asset,
             lines=_rows(asset, held[asset]),
             assets=text(totals[chart.ASSETS]),
@@ -68,6 +78,9 @@ def balance_sheet(
             income=_rows(asset, income[asset]),
             net_income=text(income[asset].total()),
         )
+        if custody and not answer.closed:
+            sheet.shortfall = text(custody.missing(books, asset))
+            sheet.spare = text(custody.spare(books, asset, totals[chart.EQUITY]))
     return answer
 
 

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-
-import msgspec
+from typing import NamedTuple
 
 from exchange.feeds.refdata.records import Records
-from exchange.model.money.payments import AssetTerms
+from exchange.model.money.payments import AssetTerms, Shortfall
 from exchange.model.store.namespaces import ASSETS, SHORTFALLS
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing.accounting import closing
@@ -15,9 +14,29 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.ledger import Books
 
+SANDBOX = "sandbox"
 
-class _Shortfall(msgspec.Struct):
-    amount: int = 0
+
+class Custody(NamedTuple):
+    """What funding's records say: the real assets, and shortfalls by custody account and asset."""
+
+    real: set[str]
+    shortfalls: list[tuple[str, str, Shortfall]]
+
+    def missing(self, books: Books, asset: str) -> int:
+        """What reconciliation has found missing, and staff have not booked as lost."""
+        largest = Counter[str]()  # a statement and the custodian itself may show the same
+        for name, unit, one in self.shortfalls:
+            if unit == asset:
+                left = one.unbooked(books.general.losses.get((name, asset), 0))
+                largest[name] = max(largest[name], left)
+        return largest.total()
+
+    def spare(self, books: Books, asset: str, equity: int) -> int:
+        """The part of some equity that a real custodian holds."""
+        unheld = (chart.UNASSIGNED, chart.CUSTODY + SANDBOX) if asset in self.real else ()
+        equity += min(sum(books.general.balances.get((name, asset), 0) for name in unheld), 0)
+        return equity - self.missing(books, asset)
 
 
 def real_assets(records: Records) -> set[str]:
@@ -25,18 +44,17 @@ def real_assets(records: Records) -> set[str]:
     found = {
         key: records.decoded_or(ASSETS, key, AssetTerms, None) for key, _ in records.items(ASSETS)
     }
-    return {key for key, terms in found.items() if terms is None or terms.custodian != "sandbox"}
+    return {key for key, terms in found.items() if terms is None or terms.custodian != SANDBOX}
 
 
-def shortfall(records: Records, asset: str) -> int:
-    """What its last reconciliations found missing at custodians. Raises UnreadableRecord."""
-    largest = Counter[str]()  # a statement and the custodian itself may show the same
+def read_custody(records: Records, only: str) -> Custody:
+    """For one asset, or for all with "". Raises UnreadableRecord."""
+    found = []
     for key, _ in records.items(SHORTFALLS):
-        unit, _, custodian = key.rpartition("/")[0].partition("/")
-        if unit == asset and chart.CUSTODY + custodian != chart.UNASSIGNED:
-            one = records.decoded(SHORTFALLS, key, _Shortfall) or _Shortfall()
-            largest[custodian] = max(largest[custodian], one.amount)
-    return largest.total()
+        asset, _, custodian = key.rpartition("/")[0].partition("/")
+        if only in {"", asset} and (name := chart.CUSTODY + custodian) != chart.UNASSIGNED:
+            found.append((name, asset, records.decoded(SHORTFALLS, key, Shortfall) or Shortfall()))
+    return Custody(real_assets(records), found)
 
 
 def insolvency(assets: set[str], books: Books) -> str:

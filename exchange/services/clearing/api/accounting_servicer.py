@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -11,7 +11,6 @@ from typing import Any
 from google.protobuf.text_format import MessageToString
 
 from exchange.api.v1 import accounting_service_pb2 as pb
-from exchange.engine.port import Engine
 from exchange.ledger.claims import margin_pools
 from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS
 from exchange.model.venue.findings import some_of
@@ -41,23 +40,11 @@ class AccountingServicer:
         return await self._keeper.look(partial(reports.house_accounts, request=request))
 
     async def GetBalanceSheet(self, request: pb.GetBalanceSheetRequest, call: Call) -> Any:
-        """Only the engines know which of an account's margin pools has a deficit."""
-
-        def exactly(books: Books, engines: Mapping[int, Engine]) -> Any:
-            pools = chain.from_iterable(map(margin_pools, engines.values()))
-            return reports.balance_sheet(books, request, pools)
-
-        keeper = self._keeper
-        if await self._reach(request.date) and await self._is_liquidating():
-            async with keeper.engines() as engines:
-                answer = await keeper.look(partial(exactly, engines=engines))
-        else:
-            answer = await keeper.look(partial(reports.balance_sheet, request=request))
-        if not answer.closed:
-            await self._ctx.home.sync()
-            for sheet in answer.sheets:
-                sheet.shortfall = text(solvency.shortfall(self._ctx.records, sheet.asset))
-        return answer
+        """Today's sheet, or a stored one."""
+        report = partial(reports.balance_sheet, request=request)
+        if await self._reach(request.date):
+            return await self._valued(report, request.asset.strip().upper())
+        return await self._keeper.look(report)
 
     async def ListJournalLines(self, request: pb.ListJournalLinesRequest, call: Call) -> Any:
         """List debits and credits."""
@@ -100,8 +87,7 @@ class AccountingServicer:
 
     async def _checked(self, request: pb.MoveHouseFundsRequest) -> moves.Move:
         move = await self._keeper.look(partial(moves.read, request=request))
-        missing = await self._missing(move.asset)
-        await self._keeper.look(partial(moves.require_funds, move=move, missing=missing))
+        await self._valued(partial(moves.require_funds, move=move), move.asset)
         if move.source.account > 0:
             whose = owner(self._keeper.market, move.source.account)
             if move.amount > (free := await withdrawable(self._ctx, whose, move.asset)):
@@ -120,13 +106,15 @@ class AccountingServicer:
         await keeper.open_ledger()
         return True
 
-    async def _missing(self, asset: str) -> int:
-        """What the books count, and no custodian holds."""
+    async def _valued(self, work: Callable[..., Any], asset: str) -> Any:
+        """Look at the books with `custody` and `pools`. Only engines know each pool's deficit."""
         await self._ctx.home.sync()
-        found, key = solvency.shortfall(self._ctx.records, asset), (chart.UNASSIGNED, asset)
-        if asset in solvency.real_assets(self._ctx.records):
-            found -= min(await self._keeper.look(lambda x: x.general.balances.get(key, 0)), 0)
-        return found
+        work = partial(work, custody=solvency.read_custody(self._ctx.records, asset))
+        if not await self._is_liquidating():
+            return await self._keeper.look(partial(work, pools=None))
+        async with self._keeper.engines() as engines:
+            pools = chain.from_iterable(map(margin_pools, engines.values()))
+            return await self._keeper.look(partial(work, pools=pools))
 
     async def _is_liquidating(self) -> bool:
         if not self._keeper.market.perpetuals:

@@ -60,6 +60,7 @@ class GeneralLedger:
         unrealised: the P&L of perpetuals in the last valuation, by asset.
         unpaid: withdrawals that are debited and not paid, by account id and asset.
         reversed: the accounts that have had a deposit reversed, until a day ends without debt.
+        losses: what staff have moved to `house:other`, by custody account and asset.
         funds: the insurance account of each perpetual.
         declared: the accounts that staff have declared the venue's own.
     """
@@ -74,6 +75,7 @@ class GeneralLedger:
         self.unrealised = Stored(db, "ledger_unrealised", str, int)
         self.unpaid = Stored(db, "ledger_unpaid", tuple[int, str], int)
         self.reversed = Stored(db, "ledger_reversed", int, int)
+        self.losses = Stored(db, "ledger_loss", tuple[str, str], int)
         self.funds = Stored(db, "ledger_fund", int, int)
         self.declared = Stored(db, "ledger_declared", int, int)
         self._insuring = set(self.funds.values())

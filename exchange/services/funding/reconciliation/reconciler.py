@@ -18,15 +18,23 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.api.v1.accounting_service_pb2 import GetBalanceSheetRequest, ListHouseAccountsRequest
 from exchange.client import ClientError, InvalidRequestError
 from exchange.errors import ClientFault, invalid
-from exchange.model.money.payments import COSTS, PaymentPosting
+from exchange.model.money.payments import (
+    COSTS,
+    UNASSIGNED,
+    PaymentPosting,
+    Shortfall,
+    configured_name,
+    ledger_name,
+)
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import ASSETS, POSTINGS, SHORTFALLS
+from exchange.model.units import DAY_NS
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.schedule.moments import field_date
 from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import RETRY_S, Books
-from exchange.services.funding.config import MANUAL
+from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
 from exchange.services.funding.reconciliation.in_flight import CUSTODY, flights_now, flights_on
 from exchange.services.funding.reconciliation.verdict import (
@@ -35,6 +43,7 @@ from exchange.services.funding.reconciliation.verdict import (
     SHORTFALL,
     SURPLUS,
     UNAVAILABLE,
+    UNCLEAR,
     judge,
     rounding_of,
 )
@@ -42,8 +51,6 @@ from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
 from exchange.services.funding.stops import (
     LIVE,
     STATEMENT,
-    UNASSIGNED,
-    Shortfall,
     asset_stops,
     remedy,
     shortfall,
@@ -56,6 +63,10 @@ LEDGER_S = 20.0
 SHOWN_MAX = 20
 SOON_S = 60.0
 """Until the first run, and between runs while something is wrong."""
+UNCLEAR_RUNS = 3
+"""This many unclear results in a row raise the alarm."""
+STATEMENT_DAYS = 35
+"""For how long a statement stands in for a custodian that has never reported a balance."""
 
 
 class _Run(NamedTuple):
@@ -70,10 +81,12 @@ class Reconciler:
     """One run at a time."""
 
     def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
-        self._books, self._ctx, self._custodians = books, books.ctx, custodians
+        self._books, self._ctx = books, books.ctx
+        self._custodians = {ledger_name(name): one for name, one in custodians.items()}
         self._running = asyncio.Lock()
         self._costs: dict[str, int] = {}
-        self._silent: dict[str, str] = {}
+        self._problems: dict[str, str] = {}
+        self._unclear: dict[str, int] = {}
 
     async def results(self) -> list[pb.Reconciliation]:
         """The newest of each asset, custodian and source. The log's shortfalls override them."""
@@ -81,8 +94,9 @@ class Reconciler:
         found = {row.key: pb.Reconciliation.FromString(row.result) for row in rows}
         for key, _ in records.items(SHORTFALLS):
             row, short = found.get(key), shortfall(records, key) or Shortfall()
-            if not row or (row.result in {MATCHED, EXPLAINED} and not short.covered_by):
-                found[key] = row = pb.Reconciliation(result=SHORTFALL, date=short.date)
+            if not row or (row.result in {MATCHED, EXPLAINED} and not short.is_covered):
+                result = MATCHED if short.is_insolvent and not short.amount else SHORTFALL
+                found[key] = row = pb.Reconciliation(result=result, date=short.date)
                 row.asset, _, rest = key.partition("/")
                 row.custodian, _, row.source = rest.partition("/")
                 row.unexplained = cash_text(-short.amount)
@@ -157,8 +171,8 @@ class Reconciler:
                 ctx.alarm("reconciliation", "")
             elif time.monotonic() >= last + period_s:
                 try:
-                    await self.ask(by_staff=False)
-                    problem = next(iter(self._silent.values()), "")
+                    keys = map(_key, await self.ask(by_staff=False))
+                    problem = next(filter(None, map(self._problems.get, keys)), "")
                 except (ClientError, ClientFault) as error:
                     problem = error.message
                 ctx.alarm("reconciliation", problem and f"custody is not reconciled: {problem}")
@@ -184,8 +198,8 @@ class Reconciler:
         newest = sa.select(sa.func.max(column.number)).group_by(column.asset, column.custodian)
         used = await self._books.where(column.number.in_(newest))
         terms = [records.decoded_or(ASSETS, key, Terms, None) for key, _ in records.items(ASSETS)]
-        current = {(one.asset, one.custodian): one.network for one in terms if one}
-        return {(one.asset, one.custodian): one.network for one in used} | current
+        current = {(x.asset, ledger_name(x.custodian)): x.network for x in terms if x}
+        return {(x.asset, ledger_name(x.custodian)): x.network for x in used} | current
 
     async def _ledger(self, request: Any) -> Any:
         """Call the clearing service. An outage is a refusal, which clients do not retry."""
@@ -214,6 +228,10 @@ class Reconciler:
         """Money booked by hand, beyond the venue's own, would be paid out of others' deposits."""
         assets = assets | {x.asset for x in await self.results() if x.custodian == UNASSIGNED}
         booked, found = await self._booked() if assets else {}, []
+        for asset in assets:
+            play = booked.get((asset, SANDBOX), 0)
+            if play and terms_of(self._ctx.records, asset).custodian != SANDBOX:
+                booked[asset, UNASSIGNED] = booked.get((asset, UNASSIGNED), 0) + play
         equities: dict[str, int] = {}
         if any(booked.get((asset, UNASSIGNED), 0) > 0 for asset in assets):
             sheets = (await self._ledger(GetBalanceSheetRequest())).sheets
@@ -221,12 +239,12 @@ class Reconciler:
         for asset in sorted(assets):
             row = pb.Reconciliation(asset=asset, custodian=UNASSIGNED, source=LIVE, result=MATCHED)
             if (amount := booked.get((asset, UNASSIGNED), 0)) <= 0:
-                await self._books.exclusively(partial(self._stop_or_resume, row, _Run()))
+                await self._decide(row, _Run())
                 await self._books.store.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
                 continue
             row.books, row.held, row.difference = cash_text(amount), "0", cash_text(-amount)
             row.result, row.unexplained = SHORTFALL, row.difference
-            row.note = "booked by hand, and at no custodian"
+            row.note = "booked by hand or in the sandbox, and at no custodian"
             if amount <= equities.get(asset, 0):
                 row.result, row.unexplained = EXPLAINED, "0"
                 row.note += "; the venue's equity covers it"
@@ -239,9 +257,12 @@ class Reconciler:
     def _stated(self, stated: pb.StatedBalance, used: set[str]) -> pb.Reconciliation:
         terms = terms_of(self._ctx.records, stated.asset)
         names = sorted({MANUAL, *self._custodians, *used})
+        name = stated.custodian or terms.custodian
         return pb.Reconciliation(
             asset=terms.asset,
-            custodian=one_of(stated.custodian or terms.custodian, names, "custodian"),
+            custodian=one_of(
+                ledger_name(name) if ledger_name(name) in names else name, names, "custodian"
+            ),
             source=STATEMENT,
             date=stated.date and field_date(stated.date, "date").isoformat(),
             held=cash_text(cash_amount(line(stated.balance, "balance", required=True), "balance")),
@@ -256,18 +277,37 @@ class Reconciler:
 
     async def _ask(self, row: pb.Reconciliation, network: str | None, *, by_staff: bool) -> None:
         since_ns = await self._begin()
-        self._silent.pop(_key(row), None)
+        self._problems.pop(key := _key(row), None)
         if network is not None and (held := await self._balance(row, network)) is not None:
             row.held = cash_text(held)
             await self._compare(row, since_ns)
             await self._keep(row, _Run(by_staff))
+            self._unclear[key] = self._unclear.get(key, 0) + 1 if row.result == UNCLEAR else 0
+            if self._unclear[key] >= UNCLEAR_RUNS:
+                self._problems[key] = (
+                    f"a difference of {row.difference} {row.asset} at {row.custodian} stays "
+                    "unclear; settle the payments in `exctl funding reconciliations`"
+                )
             return
-        # A custodian that has never answered may be older than the instruction.
-        earlier = RECONCILIATIONS.select().filter_by(key=_key(row))
-        if row.custodian in self._custodians and await self._books.store.rows(earlier):
-            self._silent[_key(row)] = row.note or f"{row.custodian} no longer reports {row.asset}"
+        if row.custodian in self._custodians and row.custodian != SANDBOX:
+            self._problems[key] = await self._silence(row)
         row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
         row.stop = stop_text(self._ctx.records, _key(row))
+
+    async def _silence(self, row: pb.Reconciliation) -> str:
+        """The alarm for a missing balance. The custodian may be older than the instruction."""
+        place = row.asset, row.custodian
+        earlier = {x.source: x for x in await self.results() if (x.asset, x.custodian) == place}
+        if LIVE in earlier:
+            return row.note or f"{row.custodian} no longer reports {row.asset}"
+        stated_ns = earlier[STATEMENT].time.ToNanoseconds() if STATEMENT in earlier else 0
+        is_stated = time.time_ns() < stated_ns + STATEMENT_DAYS * DAY_NS
+        if is_stated or place not in await self._booked(row.asset):
+            return ""
+        return (
+            f"{row.custodian} has never reported its {row.asset}; have it answer `balance.get`, "
+            f"or import a statement every {STATEMENT_DAYS} days"
+        )
 
     async def _balance(self, row: pb.Reconciliation, network: str) -> int | None:
         """Ask the custodian, and post its network fees. A failure becomes the row's note."""
@@ -291,7 +331,9 @@ class Reconciler:
         flights, held, is_live = [], cash_amount(row.held, "balance"), row.source == LIVE
         if difference := held - booked:
             custodian = self._custodians.get(name) if is_live else None
-            flights = await flights_now(books, name, row.asset, since_ns, custodian)
+            flights = await flights_now(
+                books, configured_name(name), row.asset, since_ns, custodian
+            )
             if row.date:
                 flights = await flights_on(books, name, row.asset, row.date, flights)
         fees = -sum(one.amount for one in flights if one.id == f"{name}/{row.asset}")
@@ -314,12 +356,26 @@ class Reconciler:
                 RECONCILIATIONS.insert().values(key=_key(row), result=row.SerializeToString())
             )
 
-        await self._books.exclusively(partial(self._stop_or_resume, row, run))
+        await self._decide(row, run)
         row.stop = row.stop or stop_text(self._ctx.records, _key(row))
         self.report()
         await self._books.store.write(save)
 
-    async def _stop_or_resume(self, row: pb.Reconciliation, run: _Run) -> None:
+    async def _decide(self, row: pb.Reconciliation, run: _Run) -> None:
+        """Read what the stop depends on first, so that no payment waits for clearing."""
+        losses = equity = 0
+        if row.result == SHORTFALL:
+            every = (await self._ledger(ListHouseAccountsRequest(asset=row.asset))).losses
+            name = CUSTODY + row.custodian
+            losses = sum(cash_amount(one.amount, "losses") for one in every if one.name == name)
+        elif self._ctx.records.version(SHORTFALLS, _key(row)):
+            sheets = (await self._ledger(GetBalanceSheetRequest(asset=row.asset))).sheets
+            equity = sum(cash_amount(one.equity, "equity") for one in sheets)
+        await self._books.exclusively(partial(self._stop_or_resume, row, run, losses, equity))
+
+    async def _stop_or_resume(
+        self, row: pb.Reconciliation, run: _Run, losses: int, equity: int
+    ) -> None:
         ctx, key, date = self._ctx, _key(row), row.date or run.today
         await ctx.home.sync()
         new = old = shortfall(ctx.records, key)
@@ -328,17 +384,21 @@ class Reconciler:
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
         is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
         if row.result == SHORTFALL:
-            new = Shortfall(amount := -cash_amount(row.unexplained, "unexplained"), date)
-            if old and amount <= old.amount:  # payments in flight may only make it look smaller
-                is_doubtful = row.in_flight or run.needs_approval
-                new = Shortfall(old.amount if is_doubtful else amount, date, old.is_accepted)
+            amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
+            if old and amount <= (left := old.unbooked(losses)):
+                is_doubtful = row.in_flight or run.needs_approval  # it may only look smaller
+                amount, is_accepted = left if is_doubtful else amount, old.is_accepted
+            new = Shortfall(amount, date, is_accepted, losses=losses)
         elif old and is_covered and run.needs_approval and not old.is_accepted:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
-            new = Shortfall(old.amount, old.date, covered_by=stated)
+            new = msgspec.structs.replace(old, covered_by=stated, is_insolvent=equity < 0)
+        elif old and is_covered and equity < 0 and not old.is_accepted:
+            new = Shortfall(0, old.date, is_insolvent=True)
         elif old and is_covered:
             await ctx.home.client.delete_record(SHORTFALLS, key)
             await ctx.home.sync()
-            lacked, row.stop = f"{cash_text(old.amount)} {row.asset}", "the stop has ended"
+            lacked = f"{cash_text(old.amount)} {row.asset}" if old.amount else row.asset
+            row.stop = "the stop has ended"
             await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
         if new != old:
             await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))

@@ -114,6 +114,7 @@ async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
 
         await eventually(is_booked)
         assert await asked(d) == ("matched", "7.25", "0")
+        await exctl(d.v, "funding", "release", "btc")  # the loss exceeds the equity
         await d.reaches(key, "completed")
         wallet.received = 11
         assert await asked(d) == ("surplus", "6.75", "3")
@@ -126,8 +127,10 @@ async def test_the_schedule_raises_no_false_alarm_under_traffic(tmp_path, caplog
         await d.terms(auto_limit="1000", deposit_fee="1")
         await d.report(incoming("its fee pays the first network fees", "2"))
         await d.terms(auto_limit="1000")
-        await eventually(lambda: wallet.calls > 2)  # it does not know the instruction yet
+        await eventually(lambda: alarms(d))  # it does not know the instruction yet
         wallet.received = 2
+        await eventually(lambda: not alarms(d))
+        caplog.clear()
 
         async def customer(name):
             for n in range(2, 14):
