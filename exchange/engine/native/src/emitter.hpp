@@ -18,7 +18,7 @@ class Emitter {
   uint32_t command_no = 0;
   uint32_t count = 0;
 
-  Emitter(State& state, Out& out) : state_(state), out_(out) {}
+  Emitter(State& state, Out& out) : state_(state), out_(out) { out_.room(kFrequentMax); }
 
   template <class Event>
   [[gnu::always_inline]] void emit(const Event& event) {
@@ -59,6 +59,9 @@ class Emitter {
   }
 
  private:
+  // So much room is always left. Made after each write, when no event has to be saved around the call.
+  static constexpr size_t kFrequentMax = 2048;
+
   static constexpr bool is_frequent(int kind) {
     using namespace EventKind;
     return kind == ACCEPTED_ || kind == TRADE_ || kind == CANCELED_ || kind == REPLACED_ ||
@@ -66,9 +69,9 @@ class Emitter {
   }
   template <class Event>
   [[gnu::always_inline]] void write(const Event& event) {
-    out_.room(2048);
     put_record(out_, kind_of(static_cast<const Event*>(nullptr)), command_no, event);
     ++count;
+    out_.room(kFrequentMax);
   }
   template <class Event>
   [[gnu::noinline]] void write_apart(const Event& event) {
@@ -106,15 +109,17 @@ class Emitter {
   }
   // Emits what a book's levels display now; says whether its BBO is another.
   [[gnu::always_inline]] bool levels_of(Listing& l) {
-    bool moved = l.book.changes([this](const LevelChanged& c) { emit(c); });
+    bool moved = l.book.changes([this](const LevelChanged& c) __attribute__((always_inline)) { emit(c); });
     l.book.is_dirty = false;
     if (moved) {
       if (l.is_mark_kept | l.is_corridor_kept) state_.stakes.mark_may_move(l);
       state_.note_quotes(l, l.book.shown().bid, l.book.shown().ask);
     }
-    if (is_call(l.phase)) state_.calls_touched.insert(l.id());
-    if (l.phase == Phase::CONTINUOUS_ && (Book::is_crossed(l.book.shown()) || l.book.has_market_orders()))
-      broken("book_not_crossed instrument_id=", l.id());
+    if (l.phase == Phase::CONTINUOUS_) [[likely]] {
+      if (Book::is_crossed(l.book.shown()) || l.book.has_market_orders()) broken("book_not_crossed instrument_id=", l.id());
+    } else if (is_call(l.phase)) {
+      state_.calls_touched.insert(l.id());
+    }
     return moved;
   }
 

@@ -75,19 +75,12 @@ class Engine {
     out.command_no = kTimerNo;
     before_entry(s, out, count);
     if (!begins_epoch && !forks) fire_timers(out);
-    if (count > 1) ahead_.emplace(s, at, entry + size);
-    for (uint32_t no = 0; no < count; ++no) {
-      uint16_t length;
-      std::memcpy(&length, at, 2);
-      out.command_no = no;
-      uint64_t key = count > 1 ? ahead_->next(no) : first_key;
-      if (!forks || no) [[likely]] {
-        run(out, at, length, key);
-        follow(s, out);
-        out.finish();
-      }
-      at += length;
-      if (begins_epoch && no == 0) fire_timers(out);
+    if (count) {
+      if (count > 1) ahead_.emplace(s, at, entry + size).next(0);
+      out.command_no = 0;
+      if (!forks) run(s, out, at, first_key);
+      if (begins_epoch) fire_timers(out);
+      if (count > 1) run_rest(s, out, at, count);
     }
     if (forks) fire_timers(out);
     publish_indicative(s, out);
@@ -108,8 +101,7 @@ class Engine {
     std::memcpy(&length, record, 2);
     if (length != size) return;
     In in(record + kRecordHead, record + size);
-    u128 fingerprint =
-        xxh3::value_of(xxh3::hash128(record[2], record + kRecordHead, size - kRecordHead));
+    u128 fingerprint = hash_of(record, size);
     with_command(record[2], record[3], in, [&](const auto& command) {
       if constexpr (requires { command.operator_; judge(*state_, command); })
         lockstep::foresee(*state_, rows, command, fingerprint);
@@ -248,37 +240,72 @@ class Engine {
     }
     throw Invariant("unknown timer kind " + std::to_string(timer.kind));
   }
-  void run(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_key) {
-    uint8_t kind = record[2], version = record[3];
-    uint32_t session_id;
-    std::memcpy(&session_id, record + 4, 4);
+  // The commands behind the first one, which is at `at`.
+  [[gnu::hot, gnu::noinline]] void run_rest(State& s, Emitter& out, const uint8_t* at, uint32_t count) {
+    for (uint32_t no = 1; no < count; ++no) {
+      at += load<uint16_t>(at);
+      out.command_no = no;
+      run(s, out, at, ahead_->next(no));
+    }
+  }
+  [[gnu::always_inline]] void run(State& s, Emitter& out, const uint8_t* record, uint64_t name_key) {
+    auto length = load<uint16_t>(record);
+    if (record[2] == CommandKind::NEW_ORDER_)
+      run_as<NewOrder>(out, record, length, name_key);
+    else if (record[2] == CommandKind::CANCEL_ORDER_)
+      run_as<CancelOrder>(out, record, length, name_key);
+    else
+      run_any(out, record, length, name_key);
+    follow(s, out);
+    out.finish();
+  }
+  // The most frequent commands have a function each: as one case in a hundred they are compiled as rare.
+  template <class Command>
+  [[gnu::hot, gnu::noinline]] void run_as(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_key) {
     In in(record + kRecordHead, record + length);
-    xxh3::Hash128 hash = xxh3::hash128(kind, record + kRecordHead, length - kRecordHead);
-    auto visit = [&](auto& command) __attribute__((always_inline)) {
-      if constexpr (requires { named(command); }) {
-        auto& c = named(command);
-        u128 fingerprint = xxh3::value_of(hash);
-        bool reuses = false;
-        if constexpr (requires { c.flags; })
-          if (c.flags & kReuseId && state_->rules_version >= kRules10) [[unlikely]] {
-            reuses = true;
-            c.flags ^= kReuseId;  // no part of the order, nor of its content
-            fingerprint = fingerprint_of(kind, command);
-          }
-        NameKey name(c.member_id, c.cl_ord_id, c.id_scope, name_key);
-        if (state_->has_independent && !c.id_scope) [[unlikely]] {
-          c.id_scope = implied_scope(*state_, name, c.account_id, fingerprint);
-          if (c.id_scope) name = {c.member_id, c.cl_ord_id, c.id_scope};
+    in.rules_version = state_->rules_version;
+    Command command;
+    if (record[3] != kRecordVersion || !get(in, command) || in.left()) [[unlikely]]
+      return run_any(out, record, length, name_key);
+    run_decoded(out, command, record, hash_of(record, length), name_key);
+  }
+  [[gnu::noinline]] void run_any(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_key) {
+    In in(record + kRecordHead, record + length);
+    u128 fingerprint = hash_of(record, length);
+    auto visit = [&](auto& command) __attribute__((always_inline)) { run_decoded(out, command, record, fingerprint, name_key); };
+    if (!with_command(record[2], record[3], in, visit, state_->rules_version))
+      out.emit(CommandIgnored{record[2], std::string_view(in.error).substr(0, 200)});
+  }
+  [[gnu::always_inline]] static u128 hash_of(const uint8_t* record, size_t length) {
+    return xxh3::value_of(xxh3::hash128(record[2], record + kRecordHead, length - kRecordHead));
+  }
+  template <class Command>
+  [[gnu::always_inline]]
+  void run_decoded(Emitter& out, Command& command, const uint8_t* record, u128 fingerprint, uint64_t name_key) {
+    uint8_t kind = record[2];
+    auto session_id = load<uint32_t>(record + 4);
+    if constexpr (requires { named(command); }) {
+      auto& c = named(command);
+      bool reuses = false;
+      if constexpr (requires { c.flags; })
+        if (c.flags & kReuseId && state_->rules_version >= kRules10) [[unlikely]] {
+          reuses = true;
+          c.flags ^= kReuseId;  // no part of the order, nor of its content
+          fingerprint = fingerprint_of(kind, command);
         }
-        if constexpr (requires { c.flags; })
-          if (reuses) [[unlikely]] release_id(*state_, c, name, fingerprint);
-        course(out, command, {kind, session_id, fingerprint, name, state_->known_id(name)});
-      } else {
-        course(out, command, {kind, session_id, xxh3::value_of(hash)});
+      Origin origin{kind, session_id, fingerprint, {c.member_id, c.cl_ord_id, c.id_scope, name_key}};
+      NameKey& name = origin.name;
+      if (state_->has_independent && !c.id_scope) [[unlikely]] {
+        c.id_scope = implied_scope(*state_, name, c.account_id, origin.fingerprint);
+        if (c.id_scope) name = {c.member_id, c.cl_ord_id, c.id_scope};
       }
-    };
-    if (!with_command(kind, version, in, visit, state_->rules_version))
-      out.emit(CommandIgnored{kind, std::string_view(in.error).substr(0, 200)});
+      if constexpr (requires { c.flags; })
+        if (reuses) [[unlikely]] release_id(*state_, c, name, origin.fingerprint);
+      origin.known = state_->known_id(name);
+      course(out, command, origin);
+    } else {
+      course(out, command, {kind, session_id, fingerprint});
+    }
   }
   // The part of a member's command that has its name.
   static NewOrder& named(NewOrder& c) { return c; }

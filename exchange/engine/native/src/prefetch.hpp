@@ -13,9 +13,11 @@ class Lookahead {
       : s_(s), at_(begin), end_(end),
         are_lines_cached_(s.accounts.size() * s.listings.size() < 1'024),
         are_books_cached_(s.open_count < 8'192 && s.accounts.size() * s.listings.size() < 256) {
-    for (unsigned i = 0; i < kFirst; ++i) look(i);
-    for (unsigned i = 0; i < kSecond; ++i) reach_for_order(hints_[i]);
+    for (unsigned i = 0; i < kRing; ++i) hint(i + kStep).earlier = &hint(i);
+    for (unsigned i = 0; i < kFirst; ++i) look(hint(i));
+    for (unsigned i = 0; i < kFirst - kStep; ++i) reach_for_order(hints_[i]);
   }
+  Lookahead(const Lookahead&) = delete;
 
   // The key of the client order id in a record of `length` bytes, 0 = not known. Asks for its bucket.
   [[gnu::always_inline]] static uint64_t reach_for_id(const State& s, const uint8_t* record, size_t length) {
@@ -24,30 +26,32 @@ class Lookahead {
     auto* name = reinterpret_cast<const char*>(record + name_at + 1);
     NameKey id(load<uint32_t>(record + kHead), {name, record[name_at]});
     s.ids.prefetch(id.key);
-    if (s.has_former_keys()) [[unlikely]] s.ids.prefetch(id.former_key());
+    if (s.has_former_keys()) [[unlikely]] reach_for_former_id(s, id.member_id, id.text);
     return id.key;
   }
   // Moves on to the next command, number `no`; the key of its name, 0 = not known.
   [[gnu::always_inline]] uint64_t next(uint32_t no) {
-    look(no + kFirst);
+    Hint* h = &hint(no + kFirst);
+    look(*h);
     if (are_books_cached_) return hint(no).key;
-    reach_for_order(hint(no + kSecond));
-    reach_around(hint(no + kThird));
-    reach_for_met(hint(no + kFourth));
-    reach_around_met(hint(no + kFifth));
+    reach_for_order(*(h = h->earlier));
+    reach_around(*(h = h->earlier));
+    reach_for_met(*(h = h->earlier));
+    reach_around_met(*h->earlier);
     return hint(no).key;
   }
 
  private:
-  // How many commands ahead: its name and where its order is; its order; what that refers to. Of a
-  // new order: its instrument; the best prices; its level; whom it meets there; what that refers to.
-  static constexpr unsigned kFirst = 9, kSecond = 7, kThird = 5, kFourth = 3, kFifth = 1, kRing = 16;
+  // A command passes five stages, from kFirst commands ahead and kStep apart. They fetch its name and
+  // where its order is; its order; what that refers to. Of a new order: its instrument; the best
+  // prices; its level; whom it meets there; what that refers to.
+  static constexpr unsigned kFirst = 9, kStep = 2, kRing = 16;
   static constexpr size_t kHead = 8;
   // Where a command of a kind has its name; 0 = it is not looked at. Terms stand behind it.
   static constexpr uint8_t kNameAt[] = {0, kHead + 42, kHead + 12, kHead + 28,
                                         0, kHead + 42, kHead + 28};
 
-  struct alignas(64) Hint {
+  struct Found {
     uint64_t key = 0;
     uint64_t order_id = 0;
     // Of a new order, `order` is at last the one that it trades with, or stands behind.
@@ -59,14 +63,20 @@ class Lookahead {
     uint32_t account_id = 0;
     bool buys = false, trades = false;
   };
+  struct Hint : Found {
+    Hint* earlier;  // of the command that is one stage further
+  };
   Hint& hint(unsigned no) { return hints_[no % kRing]; }
 
+  [[gnu::noinline]] static void reach_for_former_id(const State& s, uint32_t member_id, std::string_view name) {
+    s.ids.prefetch(NameKey(member_id, name).former_key());
+  }
   static void lines(const void* at, unsigned count) {
     for (unsigned i = 0; i < count; ++i)
       prefetch(static_cast<const char*>(at) + 64 * i);
   }
-  [[gnu::always_inline]] void look(unsigned no) {
-    Hint& h = hint(no) = {};
+  [[gnu::always_inline]] void look(Found& h) {
+    h = {};
     if (at_ >= end_) return;
     const uint8_t* record = at_;
     auto length = load<uint16_t>(record);
@@ -87,7 +97,7 @@ class Lookahead {
     lines(h.listing, kListingLines);
     reach_for_account(h.account_id, instrument_id);
   }
-  void reach_for_order(Hint& h) {
+  [[gnu::always_inline]] void reach_for_order(Hint& h) {
     if (h.order_id) {
       h.order = s_.orders.find(h.order_id);
       if (h.order) prefetch_whole(h.order);
@@ -96,7 +106,7 @@ class Lookahead {
         if (!side->rungs.empty()) lines(&side->rungs.back(), 1);
     }
   }
-  void reach_around(Hint& h) {
+  [[gnu::always_inline]] void reach_around(Hint& h) {
     if (const Order* o = h.order) {
       lines(o->name, 2);
       o->level.prefetch(0);
@@ -113,14 +123,14 @@ class Lookahead {
       if (h.level) lines(h.level, 1);
     }
   }
-  void reach_for_met(Hint& h) const {
+  [[gnu::always_inline]] void reach_for_met(Hint& h) const {
     if (const Order* o = h.order)
       h.valued = reach_for_line(o->account_id, o->instrument_id, o->is_buy());
     if (!h.level) return;
     h.order = h.trades ? h.level->queue.head : h.level->queue.tail;
     if (h.order) prefetch_whole(h.order);
   }
-  void reach_around_met(const Hint& h) const {
+  [[gnu::always_inline]] void reach_around_met(const Hint& h) const {
     if (h.valued && h.valued->stake) prefetch_whole(h.valued->stake);
     if (!h.trades || !h.order) return;
     lines(h.order->name, 2);

@@ -440,7 +440,7 @@ struct State {
     AccountEntry& a = owner(o);
     if (o->is_resting) l.book.remove(o, true);
     int64_t open_qty = std::exchange(o->leaves_qty, 0);
-    reserve_more(l, a, o, -open_qty, static_cast<i128>(-open_qty) * o->price);
+    release_plain(l, a, o, open_qty);
     end(l, a, o, status);
     return open_qty;
   }
@@ -480,7 +480,7 @@ struct State {
   [[gnu::always_inline]] void fill(Listing& l, Order* o, int64_t price, int64_t qty) {
     if (!o->is_plain()) [[unlikely]] return amend(o, [&] { o->fill(price, qty, now_ns()); });
     o->fill(price, qty, now_ns());
-    reserve_more(l, owner(o), o, -qty, static_cast<i128>(-qty) * o->price);
+    release_plain(l, owner(o), o, qty);
   }
   // Makes a suspended exit an ordinary order that stands nowhere yet.
   void unsuspend(Order* o) {
@@ -530,16 +530,22 @@ struct State {
   [[gnu::always_inline]] void reserve(Order* o, int64_t former_qty, int64_t former_price) {
     int64_t qty = o->leaves_qty, price = o->reserved_price();
     i128 more = static_cast<i128>(qty) * price - static_cast<i128>(former_qty) * former_price;
-    reserve_more(at(o), owner(o), o, qty - former_qty, more);
+    at(o).forget_idle(o->account_id);
+    if (qty != former_qty || more) reserve_more(at(o), owner(o), o, qty - former_qty, product(more, at(o).scale64));
   }
-  // `more` is the signed change of its open notional, in price units.
-  [[gnu::always_inline]] void reserve_more(Listing& l, AccountEntry& a, const Order* o,
-                                           int64_t more_qty, i128 more) {
+  // The same for a new plain order.
+  [[gnu::always_inline]] void reserve_plain(Listing& l, AccountEntry& a, const Order* o) {
     l.forget_idle(o->account_id);
-    if (!more_qty && !more) return;
+    reserve_more(l, a, o, o->leaves_qty, plain_value(l, o, o->leaves_qty));
+  }
+  [[gnu::always_inline]] static Int256 plain_value(const Listing& l, const Order* o, int64_t qty) {
+    return times(u128{static_cast<uint64_t>(qty)} * static_cast<uint64_t>(o->price), l.scale64);
+  }
+  // `value` is the signed change of its open notional.
+  [[gnu::always_inline]] void reserve_more(Listing& l, AccountEntry& a, const Order* o,
+                                           int64_t more_qty, const Int256& value) {
     l.open_qty += static_cast<uint64_t>(more_qty);
     Line& line = line_of(a, o->instrument_id);
-    Int256 value = product(more, l.scale64);
     stakes.orders_change(a, l, line, o, more_qty, value);
     if (o->is_buy()) {
       line.buy_orders += (more_qty == o->leaves_qty) - !o->leaves_qty;  // it begins, or ends
@@ -548,6 +554,24 @@ struct State {
     } else {
       line.sell_qty += more_qty;
       line.sell_value += value;
+    }
+  }
+  // The same for a plain order that has `qty` less open, which needs no sign and no headroom.
+  [[gnu::always_inline]] void release_plain(Listing& l, AccountEntry& a, const Order* o, int64_t qty) {
+    l.forget_idle(o->account_id);
+    if (!qty) return;
+    auto less = static_cast<uint64_t>(qty);
+    l.open_qty -= less;
+    Line& line = line_of(a, o->instrument_id);
+    stakes.orders_shrink(a, line);
+    Int256 value = plain_value(l, o, qty);
+    if (o->is_buy()) {
+      line.buy_orders -= !o->leaves_qty;
+      line.buy_qty -= less;
+      line.buy_value -= value;
+    } else {
+      line.sell_qty -= less;
+      line.sell_value -= value;
     }
   }
 
@@ -713,7 +737,7 @@ struct State {
 
   // The record of a used id, kRetiredName for a retired one, or null.
   [[gnu::always_inline]] const Remembered* known_id(const NameKey& name) const {
-    return has_former_keys() || ids.find(name.key, [](uint32_t) { return true; }) ? record_of(name) : nullptr;
+    return has_former_keys() || ids.contains(name.key) ? record_of(name) : nullptr;
   }
   [[gnu::noinline]] const Remembered* record_of(NameKey name) const {
     if (const Remembered* found = names->find(name)) return found;

@@ -27,10 +27,13 @@ bool is_sound(const Kind& kind) {
   for (uint32_t place = 1; place <= kind.count; ++place) {
     uint64_t key = keys[place] = (chance() & kind.keep) | kind.set;
     std::memcpy(&retired[place * Table::kRetiredSize], &key, sizeof key);
+    // A put may follow a search for its own key, one for another, or none; and an erase may come between.
+    if (uint64_t asked = keys[place - chance() % 2]; chance() % 4)
+      if (table->contains(asked) != (table->find(asked, [](uint32_t) { return true; }) != 0)) return false;
+    if (place % 3 == 0) table->erase(keys[place - 1], place - 1);
     table->put(key, place);
     if (place % 3) continue;
     table->move(keys[place - 2], place - 2, (place - 2) | Table::kRetired);
-    table->erase(keys[place - 1], place - 1);
   }
   auto has = [&](uint64_t key, uint32_t place) {
     return table->find(key, [&](uint32_t at) { return at == place; }) == place;

@@ -197,22 +197,21 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
 [[gnu::always_inline]] inline void settle(State& s, Emitter& out, Listing& l, uint64_t trade_id,
                                           int64_t price, int64_t qty, int aggressor, Order* buy,
                                           Order* sell) {
-  TradeRecord r;
-  r.trade_id = trade_id;
-  r.instrument_id = l.id();
-  r.price = price;
-  r.qty = qty;
-  r.aggressor = static_cast<uint8_t>(aggressor);
-  r.is_future = l.is_future();
-  r.executed_price = price;
-  r.executed_qty = qty;
+  TradeRecord r{.trade_id = trade_id,
+                .instrument_id = l.id(),
+                .price = price,
+                .qty = qty,
+                .aggressor = static_cast<uint8_t>(aggressor),
+                .is_future = l.is_future(),
+                .executed_price = price,
+                .executed_qty = qty,
+                .scale = l.scale64,
+                .buy_order_id = buy->order_id,
+                .sell_order_id = sell->order_id,
+                .buy_account_id = buy->account_id,
+                .sell_account_id = sell->account_id,
+                .currency = l.currency_name};
   if (buy->in_dark_book() && s.rules_version >= kRules9) r.day_trades = kDarkTrade;
-  r.scale = l.scale64;
-  r.buy_order_id = buy->order_id;
-  r.sell_order_id = sell->order_id;
-  r.buy_account_id = buy->account_id;
-  r.sell_account_id = sell->account_id;
-  r.currency = l.currency_name;
   if (l.perpetual) [[unlikely]] perp::prepare_sides(s, out, r);
   bool has_fees = false;
   if (s.has_fees_or_guards) {
@@ -223,6 +222,8 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   if (has_fees && s.rules_version >= kRules9)
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state(), r.buy_fee,
                    r.sell_fee, r.currency});
+  else if (buy->is_bare() && sell->is_bare())
+    out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->bare_state(), sell->bare_state()});
   else
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state()});
   if (l.perpetual) [[unlikely]] return book_perpetual(s, out, l, r);

@@ -122,8 +122,8 @@ struct alignas(64) Order {
   Ref<Level> level;
   Ref<Extras> own_extras;
 
-  [[gnu::always_inline]] Order() = default;
-  const Extras& extras() const { return own_extras ? *own_extras : kNoExtras; }
+  [[gnu::always_inline]] Order() {}  // not defaulted: `Order()` would first clear it in a loop
+  [[gnu::always_inline]] const Extras& extras() const { return own_extras ? *own_extras : kNoExtras; }
   const OrderTerms& terms() const { return extras().terms; }
   [[gnu::always_inline]] bool has_terms() const { return own_extras && terms() != kNoTerms; }
   uint64_t linked_id() const { return own_extras ? own_extras->linked_id : 0; }
@@ -171,13 +171,18 @@ struct alignas(64) Order {
   std::string_view cl_ord_id() const { return name->name(); }
 
   [[gnu::always_inline]] OrderState state() const {
-    if (leaves_qty && order_qty != cum_qty + leaves_qty)
-      broken("order_qty_is_cum_plus_leaves order_id=", order_id);
-    OrderState o{order_id,  member_id, account_id, instrument_id, session_id,   side,
-                 ord_type,  time_in_force, stp,    ord_status,    flags,        order_qty,
-                 cum_qty,   leaves_qty, price,     extras().expire_ts_ns, cum_notional, cl_ord_id()};
+    OrderState o = bare_state();
+    o.expire_ts_ns = extras().expire_ts_ns;
     name->add_identity_to(o);
     return o;
+  }
+  // Without extras or an identity, `bare_state` is all of its state.
+  [[gnu::always_inline]] bool is_bare() const { return !own_extras && !name->has_identity; }
+  [[gnu::always_inline]] OrderState bare_state() const {
+    if (leaves_qty && order_qty != cum_qty + leaves_qty)
+      broken("order_qty_is_cum_plus_leaves order_id=", order_id);
+    return {order_id, member_id, account_id, instrument_id, session_id, side, ord_type, time_in_force, stp,
+            ord_status, flags, order_qty, cum_qty, leaves_qty, price, 0, cum_notional, cl_ord_id()};
   }
   void fill(int64_t at, int64_t qty, uint64_t now_ns) {
     cum_qty += qty;

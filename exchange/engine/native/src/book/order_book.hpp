@@ -281,7 +281,7 @@ class Book {
   }
   // Display what an execution leaves; the caller fills the order. An iceberg trades its tranche
   // first and shows the next one at the back of the queue (R4.5).
-  void execute(Order* o, int64_t qty) {
+  [[gnu::always_inline]] void execute(Order* o, int64_t qty) {
     Level* l = lower(o, qty);
     if (!l || o->is_dark()) return;
     int64_t display = o->display_qty();
@@ -321,7 +321,7 @@ class Book {
     }
   }
 
-  static bool is_crossed(const Bbo& b) { return b.bid && b.ask && b.bid >= b.ask; }
+  static bool is_crossed(const Bbo& b) { return b.bid >= b.ask && b.bid && b.ask; }
   bool has_market_orders() const { return bids.market.head || asks.market.head; }
   // The best that is displayed, since the last `changes`.
   const Bbo& shown() const { return shown_; }
@@ -330,10 +330,8 @@ class Book {
   [[gnu::always_inline]] bool changes(OnLevel&& on_level) {
     if (!touched_) return false;
     const Touched *begin = touched_->begin(), *end = touched_->end();
-    if (end - begin > 1) sort_touched(*touched_);
     bool bid = false, ask = false;  // whether the best may be another: not by a level behind it
-    for (const Touched* t = begin; t != end; ++t) {
-      if (t != begin && t->side == t[-1].side && t->price == t[-1].price) continue;
+    auto report = [&](const Touched* t) __attribute__((always_inline)) {
       if (t->side == Side::BUY_)
         bid |= t->price >= shown_.bid;
       else
@@ -344,6 +342,13 @@ class Book {
       uint32_t count = l ? l->queue.count : 0;
       if (qty != t->qty || count != t->count)
         on_level(LevelChanged{id_, static_cast<uint8_t>(t->side), t->price, qty, count});
+    };
+    if (touched_->is_single()) [[likely]] {
+      report(begin);
+    } else {
+      sort_touched(*touched_);
+      for (const Touched* t = begin; t != end; ++t)
+        if (t == begin || t->side != t[-1].side || t->price != t[-1].price) report(t);
     }
     touched_->clear();
     levels_.give(std::exchange(touched_, nullptr));

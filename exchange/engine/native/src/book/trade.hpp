@@ -36,6 +36,7 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
 }
 
 // Carries out a trade that is decided. Filled orders leave queues and indexes.
+[[gnu::hot]]
 inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
                     int aggressor) {
   Listing& l = s.at(buy);

@@ -54,27 +54,31 @@ class TradeLog {
   // The trade `next_id`; `currency` is the number of its currency.
   [[gnu::always_inline]] void add(const TradeRecord& r, uint32_t currency) {
     if (size_ % kMarked == 0) marks_.push_back(static_cast<size_t>(bytes_.end() - bytes_.begin()));
-    uint64_t words[kWords] = {static_cast<uint64_t>(r.price),
-                              static_cast<uint64_t>(r.qty),
-                              r.buy_order_id,
-                              r.sell_order_id,
-                              r.buy_account_id,
-                              r.sell_account_id,
-                              r.instrument_id,
-                              r.scale};
-    bool is_narrow = r.price == r.executed_price && r.qty == r.executed_qty;
-    for (size_t i = 0; i < 4; ++i)
-      if (amount(r, i)) is_narrow &= pack(amount(r, i), words + 8 + 2 * i);
-    if (!is_narrow) changed_[next_id()] = r;
-    uint8_t* head = bytes_.take(kHead + sizeof words);
+    uint8_t* head = bytes_.take(kHead + 8 * kWords);
     uint8_t* at = head + kHead;
     uint64_t lengths = 0;
-    for (size_t i = 0; i < kWords; ++i) {
-      if (!words[i]) continue;
-      auto length = static_cast<unsigned>(std::bit_width(words[i]) + 7) / 8;
-      lengths |= static_cast<uint64_t>(length) << (4 * i);
-      std::memcpy(at, &words[i], 8);
+    auto write = [&](size_t no, uint64_t word) __attribute__((always_inline)) {
+      if (!word) return;
+      uint64_t length = static_cast<uint64_t>(63 - std::countl_zero(word)) / 8 + 1;
+      lengths |= length << (4 * no);
+      std::memcpy(at, &word, 8);
       at += length;
+    };
+    write(0, static_cast<uint64_t>(r.price));
+    write(1, static_cast<uint64_t>(r.qty));
+    write(2, r.buy_order_id);
+    write(3, r.sell_order_id);
+    write(4, r.buy_account_id);
+    write(5, r.sell_account_id);
+    write(6, r.instrument_id);
+    write(7, r.scale);
+    bool is_narrow = r.price == r.executed_price && r.qty == r.executed_qty;
+    for (size_t i = 0; i < 4; ++i) {
+      if (!amount(r, i)) continue;
+      uint64_t words[2];
+      is_narrow &= pack(amount(r, i), words);
+      write(8 + 2 * i, words[0]);
+      write(9 + 2 * i, words[1]);
     }
     uint32_t rest = currency << 10 | (r.day_trades & 31u) << 5 |
                     static_cast<uint32_t>(r.is_future != 0) << 4 |
@@ -82,6 +86,7 @@ class TradeLog {
     std::memcpy(head, &lengths, 8);
     std::memcpy(head + 8, &rest, 4);
     bytes_.cut(at);
+    if (!is_narrow) changed_[next_id()] = r;
     ++size_;
   }
   std::optional<TradeRecord> find(uint64_t id) const {

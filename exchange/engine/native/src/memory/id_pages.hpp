@@ -63,12 +63,12 @@ class IdPages {
   // By id, while `f` returns true. Pages without values of the member (0 = any) are skipped.
   template <class F>
   void each_from(uint64_t id, uint32_t member_id, F&& f) const {
-    auto goes_on = [&](uint64_t no, const Page* page) {
+    auto goes_on = [&](uint64_t no, Page* page) {
       if (!page || !page->members.may_have(member_id)) return true;
       uint32_t from = no == id >> kShift ? id & kMask : 0;
       for (uint32_t at = from; page->dense && at <= kMask; ++at)
         if (page->dense[at] && !f(page->dense[at])) return false;
-      for (const Listed& one : page->listed)
+      for (const Listed& one : page->in_order())
         if (one.at >= from && one.value && !f(one.value)) return false;
       return true;
     };
@@ -89,30 +89,43 @@ class IdPages {
     std::unique_ptr<uint32_t[]> dense;
     uint32_t count = 0;
     std::vector<Listed> listed;
+    uint32_t sorted = 0;  // of `listed`; the rest waits for a reader, as most pages turn dense before
     MemberMarks members;
 
-    std::vector<Listed>::iterator place_of(uint32_t at) {
-      return std::ranges::lower_bound(listed, at, {}, &Listed::at);
+    std::vector<Listed>& in_order() {
+      for (; sorted < listed.size(); ++sorted) {
+        auto end = listed.begin() + sorted;
+        Listed one = *end;
+        auto place = std::ranges::lower_bound(listed.begin(), end, one.at, {}, &Listed::at);
+        std::move_backward(place, end, end + 1);
+        *place = one;
+      }
+      return listed;
+    }
+    [[gnu::noinline]] std::vector<Listed>::iterator place_of(uint32_t at) {
+      return std::ranges::lower_bound(in_order(), at, {}, &Listed::at);
     }
     [[gnu::noinline]] uint32_t find_listed(uint32_t at) {
       auto found = place_of(at);
       return found != listed.end() && found->at == at ? found->value : 0;
     }
     [[gnu::noinline]] void put_listed(uint32_t at, uint32_t value) {
-      listed.insert(place_of(at), {at, value});
+      listed.push_back({at, value});
       if (listed.size() > kMany) make_dense();
     }
     void make_dense() {
       dense = std::make_unique<uint32_t[]>(kMask + 1);
       for (const Listed& one : std::exchange(listed, {}))
         if (one.value) dense[one.at] = one.value;
+      sorted = 0;
     }
     void make_listed() {
-      std::erase_if(listed, [](const Listed& one) { return !one.value; });
+      std::erase_if(in_order(), [](const Listed& one) { return !one.value; });
       for (uint32_t at = 0; dense && at <= kMask; ++at)
         if (dense[at]) listed.push_back({at, dense[at]});
       dense.reset();
       listed.shrink_to_fit();
+      sorted = static_cast<uint32_t>(listed.size());
     }
   };
 

@@ -65,22 +65,26 @@ class Ref {
   Ref(const Ref&) = delete;
   Ref& operator=(const Ref& other) { return *this = other.get(); }
   [[gnu::always_inline]] Ref& operator=(T* to) {
-    distance_ = to ? static_cast<int32_t>((reinterpret_cast<intptr_t>(to) - line()) >> kShift) : 0;
+    distance_ = to ? static_cast<int32_t>((reinterpret_cast<intptr_t>(to) - address() + kLine - 1) >> kShift) : 0;
     return *this;
   }
-  T* get() const {
-    return distance_ ? reinterpret_cast<T*>(line() + (intptr_t{distance_} << kShift)) : nullptr;
-  }
+  [[gnu::always_inline]] T* get() const { return distance_ ? operator->() : nullptr; }
   // Asks for the cache line `no` of it; of nothing, for one near by.
   void prefetch(int no) const {
-    lockstep::prefetch(reinterpret_cast<const char*>(line() + ((intptr_t{distance_} + no) << kShift)));
+    lockstep::prefetch(reinterpret_cast<const char*>(address() + no * kLine + (intptr_t{distance_} << kShift)));
   }
-  operator T*() const { return get(); }
-  T* operator->() const { return get(); }
+  [[gnu::always_inline]] explicit operator bool() const { return distance_; }
+  [[gnu::always_inline]] operator T*() const { return get(); }
+  [[gnu::always_inline]] T* operator->() const {
+    auto* to = reinterpret_cast<T*>((address() + (intptr_t{distance_} << kShift)) & -kLine);
+    if (!to) __builtin_unreachable();  // spares the callers of `get` a second test
+    return to;
+  }
 
  private:
   static constexpr int kShift = 6;
-  intptr_t line() const { return reinterpret_cast<intptr_t>(this) >> kShift << kShift; }
+  static constexpr intptr_t kLine = 1 << kShift;
+  intptr_t address() const { return reinterpret_cast<intptr_t>(this); }
 
   int32_t distance_ = 0;
 };

@@ -66,7 +66,7 @@ inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Orig
   if (origin.known || (!c.order_id && c.cl_ord_id == c.orig_cl_ord_id)) return R::DUPLICATE_CL_ORD_ID_;
   return 0;
 }
-inline void cancel_order(State& s, Emitter& out, const CancelOrder& c, const Origin& origin) {
+[[gnu::hot]] inline void cancel_order(State& s, Emitter& out, const CancelOrder& c, const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
   if (Reason reason = refuse_cancel(s, c, o, origin))

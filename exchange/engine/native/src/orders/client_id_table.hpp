@@ -57,16 +57,40 @@ class ClientIdTable {
     });
     return found;
   }
-  [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
-    unsigned alone = 0;
-    bool is_done = each_slot(key, [&](Bucket& b, int slot) {
-      if (!(b.tags[slot] & kGrouped)) return ++alone, false;
-      Group& g = groups_[b.places[slot]];
-      if (g.stem != stem_of(key) || g.places[digit_of(key)]) return false;
-      g.places[digit_of(key)] = place;
-      return true;
+  // Also notes where the key would go: a command asks for its id and then puts it, with one search.
+  [[gnu::always_inline]] bool contains(uint64_t key) const {
+    const Table& t = tables_[key >> kShift];
+    last_.key = key;
+    last_.home = t.buckets + t.home(key);
+    last_.tag = tag_of(key);
+    last_.is_current = true;
+    last_.alone_count = 0;
+    last_.in_group = nullptr;
+    bool is_found = false;
+    each_slot(key, [&](Bucket& b, int slot) __attribute__((always_inline)) {
+      if (b.tags[slot] & kGrouped) {
+        Group& g = groups_[b.places[slot]];
+        if (g.stem != stem_of(key)) return false;
+        if (g.places[digit_of(key)])
+          is_found = true;
+        else
+          last_.in_group = &g.places[digit_of(key)];
+      } else if (uint64_t other = key_at(b.places[slot]); other == key) {
+        is_found = true;
+      } else if (stem_of(other) == stem_of(key) && last_.alone_count < kAloneMax) {
+        last_.alone[last_.alone_count++] = {&b, slot};
+      }
+      return false;
     });
-    if (!is_done && !(alone >= kAloneMax && gather(key, place))) insert(key, tag_of(key), place);
+    return is_found;
+  }
+  [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
+    if (!last_.is_current || last_.key != key) [[unlikely]] search(key);
+    last_.is_current = false;
+    if (last_.in_group)
+      *last_.in_group = place;
+    else if (last_.alone_count < kAloneMax || !gather(key, place, last_.alone))
+      insert(key, place);
   }
   // A record has another place from now on.
   [[gnu::always_inline]] void move(uint64_t key, uint32_t place, uint32_t to) {
@@ -77,6 +101,7 @@ class ClientIdTable {
     if (!is_done) throw std::runtime_error("a client order id is missing from its table");
   }
   void erase(uint64_t key, uint32_t place) {
+    last_.is_current = false;
     each_slot(key, [&](Bucket& b, int slot) {
       if (b.tags[slot] & kGrouped) {
         Group& g = groups_[b.places[slot]];
@@ -124,6 +149,27 @@ class ClientIdTable {
       return hits;
 #endif
     }
+    // False if it is full.
+    [[gnu::always_inline]] bool put(uint8_t tag, uint32_t place) {
+      unsigned free = match(0);
+      if (!free) [[unlikely]] return false;
+      tags[std::countr_zero(free)] = tag;
+      places[std::countr_zero(free)] = place;
+      return true;
+    }
+  };
+  struct Slot {
+    Bucket* bucket;
+    int no;
+  };
+  // What `contains` saw of a key's stem.
+  struct Search {
+    uint64_t key;
+    bool is_current;  // nothing was put or erased since
+    uint8_t alone_count, tag;
+    Bucket* home;
+    uint32_t* in_group;     // its free place in a group, if there is one
+    Slot alone[kAloneMax];  // records outside a group
   };
   struct Table {
     Bucket* buckets = nullptr;
@@ -132,15 +178,7 @@ class ClientIdTable {
     uint32_t home(uint64_t key) const { return static_cast<uint32_t>((key & UINT32_MAX) * size >> 32); }
     uint32_t after(uint32_t at) const { return at + 1 == size ? 0 : at + 1; }
     [[gnu::always_inline]] void put(uint64_t key, uint8_t tag, uint32_t place) {
-      for (uint32_t at = home(key);; at = after(at)) {
-        Bucket& b = buckets[at];
-        if (unsigned free = b.match(0)) [[likely]] {
-          b.tags[std::countr_zero(free)] = tag;
-          b.places[std::countr_zero(free)] = place;
-          return;
-        }
-        ++b.passed;
-      }
+      for (uint32_t at = home(key); !buckets[at].put(tag, place); at = after(at)) ++buckets[at].passed;
     }
   };
 
@@ -155,17 +193,23 @@ class ClientIdTable {
   template <class F>
   [[gnu::always_inline]] bool each_slot(uint64_t key, F&& f) const {
     const Table& t = tables_[key >> kShift];
-    for (uint32_t at = t.home(key), left = t.size;; at = t.after(at)) {
+    for (uint32_t at = t.home(key);; at = t.after(at)) {
       Bucket& b = t.buckets[at];
       for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1)
         if (f(b, std::countr_zero(hits))) return true;
-      if (!b.passed || !--left) return false;
+      if (!b.passed) [[likely]] return false;
+      if (t.after(at) == t.home(key)) return false;
     }
   }
-  [[gnu::always_inline]] void insert(uint64_t key, uint8_t tag, uint32_t place) {
+  [[gnu::hot, gnu::noinline]] void search(uint64_t key) const { contains(key); }
+  // For the key of the last search.
+  [[gnu::always_inline]] void insert(uint64_t key, uint32_t place) {
     Table& t = tables_[key >> kShift];
-    if (t.count++ == t.size * kFull) [[unlikely]] grow(t, key >> kShift);
-    t.put(key, tag, place);
+    if (t.count++ == t.size * kFull) [[unlikely]]
+      grow(t, key >> kShift);
+    else if (last_.home->put(last_.tag, place)) [[likely]]
+      return;
+    t.put(key, last_.tag, place);
   }
   void vacate(uint64_t key, Bucket& b, int slot) {
     Table& t = tables_[key >> kShift];
@@ -173,26 +217,19 @@ class ClientIdTable {
     b.tags[slot] = 0;
     for (uint32_t at = t.home(key); t.buckets + at != &b; at = t.after(at)) --t.buckets[at].passed;
   }
-  // Makes a group of a record and the others of its stem; false if there are too few.
-  [[gnu::noinline]] bool gather(uint64_t key, uint32_t place) {
+  // Makes a group of a record and the others of its stem; false if two have the same digit.
+  [[gnu::noinline]] bool gather(uint64_t key, uint32_t place, const Slot (&others)[kAloneMax]) {
     Group g{stem_of(key), {}};
     g.places[digit_of(key)] = place;
-    std::pair<Bucket*, int> taken[kAloneMax];
-    unsigned count = 0;
-    bool is_enough = each_slot(key, [&](Bucket& b, int slot) {
-      if (b.tags[slot] & kGrouped) return false;
-      uint64_t other = key_at(b.places[slot]);
-      if (stem_of(other) != g.stem || g.places[digit_of(other)]) return false;
-      g.places[digit_of(other)] = b.places[slot];
-      taken[count++] = {&b, slot};
-      return count == kAloneMax;
-    });
-    if (!is_enough) return false;
-    for (auto [bucket, slot] : taken) vacate(key, *bucket, slot);
+    for (auto [bucket, no] : others)
+      if (std::exchange(g.places[digit_of(key_at(bucket->places[no]))], bucket->places[no])) return false;
     Group* kept = free_group_ ? groups_ + free_group_ - 1 : static_cast<Group*>(group_region_.take(sizeof g));
     if (free_group_) free_group_ = kept->stem;
     *kept = g;
-    insert(key, tag_of(key) | kGrouped, static_cast<uint32_t>(kept - groups_));
+    auto [first, second] = others;
+    first.bucket->tags[first.no] |= kGrouped;
+    first.bucket->places[first.no] = static_cast<uint32_t>(kept - groups_);
+    vacate(key, *second.bucket, second.no);
     return true;
   }
   [[gnu::noinline]] void grow(Table& t, size_t no) {
@@ -212,6 +249,7 @@ class ClientIdTable {
     }
   }
 
+  mutable Search last_{};
   std::array<Table, kTables> tables_;
   std::array<Bucket, kTables> first_buckets_{};  // a small engine needs no slab
   // Tables are cut from huge pages: on small ones nearly every search misses the TLB. They grow in

@@ -147,7 +147,7 @@ class Remembered {
     char* at = reinterpret_cast<char*>(this + 1);
     copy_text(at, name.data(), name.size());
     at += name.size();
-    if (has_orig_) {
+    if (!orig.empty()) {
       *at++ = static_cast<char>(orig.size());
       copy_text(at, orig.data(), orig.size());
       at += orig.size();
@@ -214,7 +214,8 @@ class Names {
   [[gnu::always_inline]] Remembered* make(uint32_t member_id, std::string_view name,
                                           const Identity& identity, std::string_view orig = {},
                                           const OrderState* refused = nullptr) {
-    if (identity) [[unlikely]] return make_with(member_id, name, identity, orig, refused);
+    if (identity) [[unlikely]]  // field by field, or every caller would build it in memory
+      return make_with(member_id, name, {identity.scope, identity.first_order_id, identity.source, identity.tags}, orig, refused);
     void* place = room(Remembered::bytes(name.size(), orig.size(), refused != nullptr));
     return new (place) Remembered(member_id, name, orig, refused);
   }

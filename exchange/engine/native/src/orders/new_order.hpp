@@ -28,10 +28,10 @@ inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_i
   if (!is_plain && c.expire_ts_ns) s.extras_of(o).expire_ts_ns = c.expire_ts_ns;
   o->entry_ts_ns = o->last_ts_ns = s.now_ns();
   o->name = s.names->make(c.member_id, c.cl_ord_id, identity_of(c));
-  o->is_independent = s.has_independent && s.owner(o).row.independent;
+  if (s.has_independent) o->is_independent = s.owner(o).row.independent;
   s.orders.put(o->order_id, o);
   if (is_plain) {
-    s.reserve_more(l, s.owner(o), o, c.order_qty, static_cast<i128>(c.order_qty) * c.price);
+    s.reserve_plain(l, s.owner(o), o);
   } else {
     if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, c));
     s.reserve(o, 0, 0);
@@ -68,7 +68,10 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   if (!is_plain && has_terms(terms)) take_terms(s, l, o, terms);
   if (!is_plain) s.watch(o);
   remember(s, const_cast<Remembered*>(o->name), origin, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
-  out.emit(Accepted{o->state()});
+  if (is_plain && o->is_bare())
+    out.emit(Accepted{o->bare_state()});
+  else
+    out.emit(Accepted{o->state()});
   if (!is_plain && o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
   return o;
 }

@@ -111,6 +111,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;
 }
+[[gnu::hot]]
 inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
                           const ChangedTerms& changed, const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;

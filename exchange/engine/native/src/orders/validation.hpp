@@ -8,11 +8,14 @@
 
 namespace lockstep {
 
-using Scope = std::pair<uint8_t, uint32_t>;  // KillScope and whom of it
+struct Scope {
+  uint8_t kind;  // KillScope
+  uint32_t id;
+};
 // The switch of a main account covers its sub-accounts.
-inline bool is_engaged(const State& s, Scope scope) {
-  uint32_t main = scope.first == KillScope::ACCOUNT_ ? s.accounts[scope.second - 1]->row.parent_id : 0;
-  return s.kill_switches.contains(scope) || (main && s.kill_switches.contains({scope.first, main}));
+[[gnu::noinline]] inline bool is_engaged(const State& s, Scope scope) {
+  uint32_t main = scope.kind == KillScope::ACCOUNT_ ? s.accounts[scope.id - 1]->row.parent_id : 0;
+  return s.kill_switches.contains({scope.kind, scope.id}) || (main && s.kill_switches.contains({scope.kind, main}));
 }
 template <class... Scopes>
 [[gnu::always_inline]] inline bool is_killed(const State& s, Scopes... scopes) {

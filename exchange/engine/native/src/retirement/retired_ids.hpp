@@ -15,8 +15,9 @@ namespace lockstep {
 // id is kept without the shard's `id_base`.
 struct [[gnu::packed]] PackedId {
   uint64_t key;
-  uint64_t ref : 48, outcome : 4, ord_status : 4, is_aged : 1, is_day_trade : 1;
+  uint64_t ref : 48, outcome : 4, ord_status : 4;
   uint32_t instrument_id : 22;  // or the reason
+  uint32_t is_aged : 1, is_day_trade : 1;
   uint32_t fingerprint;
 
   uint16_t reason() const { return ord_status ? 0 : uint16_t(instrument_id); }
@@ -79,8 +80,8 @@ class RetiredIds {
     if (is_released) q.released = q.end;
     lockstep::prefetch(records_ + place + 8);
     records_[place] = {r.key, r.ref & ~0ull >> 16, r.outcome & 15u, r.ord_status & 15u,
-                       r.is_aged & 1u, r.is_day_trade & 1u,
-                       (r.ord_status ? r.instrument_id : r.reason) & 0x3FFFFFu, r.fingerprint};
+                       (r.ord_status ? r.instrument_id : r.reason) & 0x3FFFFFu,
+                       r.is_aged & 1u, r.is_day_trade & 1u, r.fingerprint};
     ++size_;
     if (r.ord_status) by_order_.put(r.ref, place, member_id);
     return place | kRetired;

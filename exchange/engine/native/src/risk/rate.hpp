@@ -31,9 +31,10 @@ inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, 
   return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst,
                       s.now_ns()) < level_needed(count, l.session_rate, l.session_burst);
 }
+// For an order that was accepted, so its member exists.
 [[gnu::always_inline]] inline void take_token(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id) {
-  MemberEntry* m = s.member(member_id);
-  if (!m || !m->has_limits) return;
+  MemberEntry* m = s.members[member_id - 1].get();
+  if (!m->has_limits) return;
   const MemberLimits& l = m->limits;
   auto take = [&](Bucket& b, uint64_t rate, uint64_t burst) {
     i128 level = bucket_level(b, rate, burst, s.now_ns());

@@ -39,6 +39,9 @@ class Stakes {
     if (!line.is_stale) outdate(a, line);
     if ((qty > 0 || !value.negative()) && a.headroom.era == era_) add_order(a, l, line, o->is_buy(), qty, value);
   }
+  [[gnu::always_inline]] void orders_shrink(AccountEntry& a, Line& line) {
+    if (a.valued_in == era_ && !line.is_stale) outdate(a, line);
+  }
   // And for a booked trade of a signed quantity, which added `cost` to the line's cost.
   [[gnu::noinline]] void traded(AccountEntry& a, Listing& l, Line& line, int64_t qty, const Int256& cost) {
     if (l.perpetual) return;
