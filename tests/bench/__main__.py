@@ -32,6 +32,7 @@ from tests.bench.figures import Report
 from tests.bench.fix_bench import bench_fix
 from tests.bench.flow_bench import bench_flow
 from tests.bench.import_bench import bench_import
+from tests.bench.instruction_count import bench_instructions
 from tests.bench.latency_bench import bench_latency
 from tests.bench.links_bench import bench_links
 from tests.bench.longevity_bench import bench_day_end, bench_memory
@@ -68,6 +69,7 @@ SECTIONS: dict[str, Bench] = {
     "fix": lambda report, where, quick: bench_fix(report, where, quick=quick),
     "codec": lambda report, _, quick: bench_codec(report, quick=quick),
     "core": lambda report, _, quick: bench_core(report, quick=quick),
+    "instructions": bench_instructions,
     "risk": lambda report, _, quick: bench_risk(report, quick=quick),
     "call": lambda report, _, quick: bench_calls(report, quick=quick),
     "memory": bench_memory,
