@@ -139,7 +139,7 @@ class Desk(Twins):
 def test_decisions_and_liquidations_are_the_same(seed):
     liquidations = 0
     for run in range(often(3, thorough=12)):
-        desk = Desk(random.Random(seed + run if run else 1))
+        desk = Desk(random.Random(seed + run if run else 6))  # 6 has liquidations
         for _ in range(200):
             desk.step()
         native, reference = (market.engine for market in desk.markets)
